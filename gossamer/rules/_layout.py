@@ -14,7 +14,7 @@ from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import BY_SAMPLE, PACKS
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
 
-WIDTHS: Final = {"u16": 2, "u32": 4, "f32": 4, "bool": 1}
+WIDTHS: Final = {"u16": 2, "u32": 4, "i32": 4, "i64": 8, "f32": 4, "bool": 1}
 HOMES: Final = ("kept", "scratch")
 
 
@@ -45,7 +45,7 @@ def option_words(read: ReadClass, values: Mapping[str, Any]) -> tuple[int, ...]:
         elif declared.type is np.float32:
             words.append(struct.unpack("<I", struct.pack("<f", value))[0])
         else:
-            words.append(int(value))
+            words.append(int(value) % 2**32)
     return tuple(words)
 
 

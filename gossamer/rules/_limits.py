@@ -18,6 +18,7 @@ PIECES_MAX: Final = 200_000  # names, numbers, operators and statements of a cla
 CALLS_MAX: Final = 1_000_000  # of helpers, in one pass through a method
 LOOP_CALLS_MAX: Final = 10_000  # of helpers, in one pass through a loop's body
 TABLE_VALUES_MAX: Final = 65_536  # in all constant tables of a class; they take up to 256 KiB of flash
+ELEMENTS_MAX: Final = 2**28  # of an array that is computed; a greater one takes too many steps anyway
 _MEMORY_BYTES: Final = 64 * 2**20
 _MEMORY_BYTES_EACH: Final = 1024  # more for each parameter
 _MEMORY_BYTES_MAX: Final = 2**30

@@ -7,7 +7,7 @@ An operation's name says what its operands and `detail` are:
 
 | name | operands | detail |
 |---|---|---|
-| a key of ELEMENTWISE | numbers or arrays, which are broadcast | |
+| a key of ELEMENTWISE | numbers or arrays, which are broadcast | WRAPS, or None |
 | a member of REDUCTIONS, `sort`, `argsort` | an array, and a `ddof` or a quantile | the axis, or None |
 | `variable` | | its name |
 | `array` | a named array, and its shape if it has two dimensions | |
@@ -27,7 +27,6 @@ An operation's name says what its operands and `detail` are:
 | `message`, `call` | a message's number; a call of a helper that returns an array | |
 | `results` | the values that a helper returns to an `Unpack` | |
 | `returned` | | the position among those values |
-| `checked float`, `checked whole`, `int` | a number whose conversion can be a fault | |
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ ELEMENTWISE: Final = frozenset(
         *("negative", "~", "not", "and", "or", "copy", "float", "whole", "where", "fill"),
         *("abs", "sign", "sqrt", "exp", "log", "finite", "isnan", "floor", "ceil", "rint"),
         *("log2", "log1p", "tanh", "sin", "cos", "arccos"),
-        *("position", "square", "power", "minimum", "maximum", "magnitude"),
+        *("position", "square", "power", "minimum", "maximum", "magnitude", "int", "unsigned", "divisor"),
     }
 )
 # `least` and `greatest` are Python's `min` and `max`, which skip a NaN unless it comes first.
@@ -56,6 +55,7 @@ EXTREMES: Final = ("min", "max", "argmin", "argmax", "least", "greatest", "argle
 REDUCTIONS: Final = ("sum", "mean", "var", "median", "quantile", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
 NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list
+WRAPS: Final = "wraps"  # as `tree.Wrapping`
 
 _OF_OPERAND: Final = ("index", "flat", "reshape", "transpose", "same")
 _IN_MEMORY: Final = (
@@ -82,7 +82,7 @@ class Form(NamedTuple):
     axes: tuple[bool, ...] = ()  # for each dimension, whether it is an axis of length 1 that broadcasts
     is_list: bool = False  # in Python, it is a list or a tuple
     has_list_rows: bool = False  # so are its rows
-    is_signed: bool = False  # numpy would hold signed integers; the elements are f32 if they may be negative
+    is_signed: bool = False  # numpy would hold signed integers
     is_tuple: bool = False  # it may be a tuple, which numpy reads as several subscripts
 
     @property

@@ -115,6 +115,8 @@ VERBS: Final[dict[str, Deed]] = {
     "send_all": Deed("none", ((),)),
 }
 PACKS: Final = ("pack", "pack_part", "pack_units")
+KEYED: Final = ("draw", "common_draw")  # They take any whole numbers, modulo 2^32.
+OF_DRAWS: Final = ("below", "unit")  # So do these, as their first argument.
 COSTLY: Final = ("read", "message", "compute", "backward", "validate", "common_draw")  # They may take steps.
 _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm", "common_draw"})
 

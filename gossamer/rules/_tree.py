@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 # Types are names: "u32", "f32", "bool"; elements of arrays also "u16"; "none" for what gives nothing.
+# A "u32" is any whole number, which is signed; `_whole` decides which of them need the type "i64" in C.
 # Only while reading there are "whole", literals that take the type beside them, and "?", what has been refused.
 LANGUAGE_VERSION: Final = 1
 
@@ -65,11 +66,21 @@ class Option(Expr):
 
 
 @dataclass(eq=False, repr=False)
+class SignedOption(Option):
+    """A whole option that may be negative."""
+
+
+@dataclass(eq=False, repr=False)
 class Field(Expr):
     """One value of the class; `home` is "kept" or "scratch"."""
 
     home: str
     name: str
+
+
+@dataclass(eq=False, repr=False)
+class SignedField(Field):
+    """A field that is declared as `int`."""
 
 
 @dataclass(eq=False, repr=False)
@@ -108,6 +119,11 @@ class Binary(Expr):
     op: str  # + - * / // % & | ^ << >>
     left: Expr
     right: Expr
+
+
+@dataclass(eq=False, repr=False)
+class Wrapping(Binary):
+    """An operation on whole numbers whose upper bits a mask removes, so that it may overflow."""
 
 
 @dataclass(eq=False, repr=False)
@@ -285,6 +301,20 @@ class Sort(Piece):
     stride: Expr
     keys: Window | None
     key_stride: Expr
+    storage: tuple[str, ...] = ("u32", "u32")  # how the whole numbers of the array and of the keys are stored
+
+
+@dataclass(eq=False, repr=False)
+class Checked(Call):
+    """A function of gs_rules_math.h that can be a fault."""
+
+
+@dataclass(eq=False, repr=False)
+class After(Expr):
+    """A value that is computed after some assignments."""
+
+    before: tuple[Assign, ...]
+    value: Expr
 
 
 @dataclass(frozen=True)

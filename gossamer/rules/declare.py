@@ -18,7 +18,7 @@ _Element = TypeVar("_Element", bound=np.generic)
 Array = NDArray[_Element]
 """The type of a helper's argument that is an array: `Array[f32]`, `Array[u32]` or `Array[u16]`."""
 
-TYPE_NAMES: Final[dict[Any, str]] = {u16: "u16", u32: "u32", f32: "f32", bool: "bool"}
+TYPE_NAMES: Final[dict[Any, str]] = {u16: "u16", u32: "u32", np.int32: "i32", f32: "f32", bool: "bool"}
 ROUNDS_MAX: Final = 8  # in one `rounds` option
 
 Size = int | str | tuple[int | str, ...] | None
@@ -38,8 +38,9 @@ class Declared:
 
 
 def option(type: Any, value: Any, low: float | None = None, high: float | None = None) -> Any:
-    """Declare an option that experiments can set: a u32, f32 or bool, with its default, minimum and maximum."""
-    return Declared("option", type, value, None, low, high)
+    """Declare an option that experiments can set: an int, u32, f32 or bool, with its default, minimum and maximum."""
+    is_natural = type is int and low is not None and low >= 0
+    return Declared("option", u32 if is_natural else _stored(type), value, None, low, high)
 
 
 def rounds(*fractions: float) -> Any:
@@ -56,12 +57,16 @@ def kept(type: Any, value: Any = 0, size: Size = None, *, metric: bool = False) 
     counts the nodes that only send to this one, on a directed graph. A single value with `metric` is recorded after
     each round, as a column of the run's metrics.
     """
-    return Declared("kept", type, value or _zero(type), size, metric=metric)
+    return Declared("kept", _stored(type), value or _zero(type), size, metric=metric)
 
 
 def scratch(type: Any, size: Size = None) -> Any:
     """Declare a temporary array, which is zero at the start of each round. `size` is as for `kept`."""
-    return Declared("scratch", type, _zero(type), size)
+    return Declared("scratch", _stored(type), _zero(type), size)
+
+
+def _stored(type: Any) -> Any:
+    return np.int32 if type is int else f32 if type is float else type
 
 
 def _zero(type: Any) -> Any:

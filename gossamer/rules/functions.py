@@ -6,24 +6,29 @@ from typing import Any
 
 import numpy as np
 
+from gossamer.rules.errors import RulesFaultError
 from gossamer.spec import fmath
 
 _U32_END = 2**32
 
 
 def below(u: Any, n: Any) -> Any:
-    """Map a random draw to an integer x with 0 <= x < n (SPEC.md 2.2)."""
-    return np.uint32((int(u) * int(n)) >> 32)
+    """Map a random draw, taken modulo 2^32, to an integer x with 0 <= x < n (SPEC.md 2.2)."""
+    return np.uint32((int(u) % _U32_END * int(n)) >> 32)
 
 
 def unit(u: Any) -> Any:
-    """Map a random draw to a float in [0, 1) that is a multiple of 2^-24 (SPEC.md 2.2)."""
-    return np.float32(int(u) >> 8) * np.float32(2.0**-24)
+    """Map a random draw, taken modulo 2^32, to a float in [0, 1) that is a multiple of 2^-24 (SPEC.md 2.2)."""
+    return np.float32(int(u) % _U32_END >> 8) * np.float32(2.0**-24)
 
 
 def mul_div(a: Any, b: Any, c: Any) -> Any:
-    """Return a * b // c, computed in 64 bits and truncated to 32. The result is 0 for c = 0."""
-    return np.uint32(int(a) * int(b) // int(c) % _U32_END if c else 0)
+    """Return a * b // c, where all three and the result are u32. The product has 64 bits."""
+    if not c:
+        raise RulesFaultError("ZERO")
+    if (found := int(a) * int(b) // int(c)) >= _U32_END:
+        raise RulesFaultError("RANGE")
+    return np.uint32(found)
 
 
 def exp(x: Any) -> Any:

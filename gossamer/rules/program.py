@@ -57,7 +57,7 @@ Role = Literal["policy", "schedule"]
 
 @dataclass(frozen=True)
 class Option:
-    """An option that experiments can set. `type` is "u32", "f32", "bool" or "rounds"."""
+    """An option that experiments can set. `type` is "u32", "i32", "f32", "bool" or "rounds"."""
 
     name: str
     """The option's name."""
@@ -128,17 +128,14 @@ class Program:
     @cached_property
     def hash(self) -> int:
         """A nonzero 32-bit hash of the class's behaviour. Formatting, comments and file names do not affect it."""
-        fields = [
-            (name, item.home, TYPE_NAMES[item.type], item.size is None) for name, item in self.read.fields.items()
-        ]
+        read = self.read.hashed or self.read
+        fields = [(name, item.home, TYPE_NAMES[item.type], item.size is None) for name, item in read.fields.items()]
         firsts = [
-            (name, np.array(item.value, item.type).item())
-            for name, item in self.read.fields.items()
-            if item.home == "kept"
+            (name, np.array(item.value, item.type).item()) for name, item in read.fields.items() if item.home == "kept"
         ]
-        meant = repr((LANGUAGE_VERSION, fields, firsts, self.read.sizes, self.read.written))
+        meant = repr((LANGUAGE_VERSION, fields, firsts, read.sizes, read.written))
         meant = meant.replace("Fact(type='u32', name='places')", "Fact(type='u32', name='peers_max')")  # as released
-        for name, values in self.read.tables.items():
+        for name, values in read.tables.items():
             canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
             meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
         found = hash_of(meant + "".join(f" {name}" for name in self.metrics))
@@ -454,7 +451,7 @@ def _refuse(option: Option, value: Any) -> tuple[str, str] | None:
         return None if is_same else (f"is not of type {option.type}", f"write a value like {option.value!r}")
     if not fits(option.type, value):
         return f"is not of type {option.type}", {"bool": "write true or false", "f32": "write a number"}.get(
-            option.type, "write a whole number of at least 0"
+            option.type, "write a whole number" + " of at least 0" * (option.type == "u32")
         )
     if (option.low is not None and value < option.low) or (option.high is not None and value > option.high):
         ends = [

@@ -212,7 +212,7 @@ class Metrics:
         """Take off the kept fields that an author's rules report, given in order with their types (SPEC.md 14.4)."""
         end = len(self.values) - len(PHASES)
         first = end - len(fields)
-        layout = "".join("f" if kind == "f32" else "I" for kind in fields.values())
+        layout = "".join({"f32": "f", "i32": "i"}.get(kind, "I") for kind in fields.values())
         values = struct.unpack(f"<{layout}", struct.pack(f"<{len(fields)}I", *self.values[first:end]))
         return Metrics(self.values[:first] + self.ticks), dict(zip(fields, map(float, values), strict=True))
 

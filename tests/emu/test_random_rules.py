@@ -12,6 +12,7 @@ from gossamer import toolchain
 from gossamer.rules import Program, RulesFaultError, load
 from gossamer.spec.constants import RULES_FAULTS
 from gossamer.twin_emu.firmware import PORT, RUN_TIME
+from tests.rules import test_whole_numbers as whole
 from tests.rules.native import HERE, bench_sources
 from tests.rules.test_random_programs import C_FACTS, FACTS, LOSSES, W, memory, python_node, written
 
@@ -53,6 +54,16 @@ def emulated(programs: list[Program], folder: Path) -> list[str]:
 def test_random_programs(batch: int, tmp_path: Path) -> None:
     programs = written(tmp_path, range(1000 + BATCH * batch, 1000 + BATCH * (batch + 1)))
     assert emulated(programs, tmp_path) == [line for program in programs for line in as_python(program)]
+
+
+def test_whole_numbers_of_64_bits(tmp_path: Path) -> None:
+    """The bare firmware has no library for them, and they take pairs of registers."""
+    cases = [case.split("; ") for case in whole.VALUES]
+    lines = [line for *before, value in cases for line in (*before, f"self.keep(self.low ^ ({value}))")]
+    body = "".join(f"        {line}\n" for line in lines)
+    (tmp_path / "mine.py").write_text(f"{whole.HEAD}    def see_loss(self, loss):\n{body}")
+    program = load("mine.py:Mine", tmp_path)
+    assert emulated([program], tmp_path) == list(as_python(program))
 
 
 def test_zero_minus_zero_is_no_negative_zero(tmp_path: Path) -> None:

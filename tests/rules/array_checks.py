@@ -19,9 +19,9 @@ from gossamer.rules import RulesError, RulesFaultError, load
 from gossamer.rules import program as programs
 from gossamer.rules.author import Message
 from gossamer.spec.constants import RULES_FAULTS
-from tests.rules import plain_numpy
+from tests.rules import plain_numpy, random_arrays, random_lists, random_whole
 from tests.rules.native import HERE, WARNINGS, bench_sources
-from tests.rules.random_arrays import PARAMETERS, Writer
+from tests.rules.random_arrays import PARAMETERS
 
 SANITIZED = ("-O0", "-fsanitize=address,undefined", "-fno-sanitize-recover=all")
 _VALUES = np.array([0, -0.0, 1, 1, -1, 0.5, 2, 2, -2, 3, -1.5, 4, np.nan, np.inf], np.float32)
@@ -29,9 +29,11 @@ _FAULTS = {number: name for name, (number, _) in RULES_FAULTS.items()}
 # The faults that numpy may lack, and what the line must have met.
 _EXCUSES = {
     "SHAPE": ("length 1", "ragged", "empty", "empty mask"),
-    "INDEX": ("negative", "empty"),
-    "RANGE": ("negative",),
+    "INDEX": ("empty",),
+    "RANGE": ("negative", "large"),
+    "ZERO": ("zero",),
 }
+WRITERS = {"arrays": random_arrays.Writer, "lists": random_lists.Writer, "whole": random_whole.Writer}
 
 
 class Outcome(NamedTuple):
@@ -72,13 +74,15 @@ def situation(**given):
 def _memory(values):
     """Return the weights and the kept fields, as C lays them out."""
     kinds = {"w": "f4", "x": "f4", "k": "u4", "a": "f4", "m": "f4", "u": "u2", "out": "f4"}
-    return b"".join(np.asarray(values[name], kind).tobytes() for name, kind in kinds.items())
+    return b"".join(np.asarray(values[name]).astype(kind).tobytes() for name, kind in kinds.items())
 
 
 def _canonical(memory):
-    """Give all NaNs the same bits. The whole numbers are too small to look like one."""
+    """Give all NaNs the same bits."""
     words = np.frombuffer(memory, np.float32)
-    return np.where(np.isnan(words), np.float32("nan"), words).tobytes()
+    is_nan = np.isnan(words)
+    is_nan[[7, 32, 33, 34]] = False  # These are `k` and `u`.
+    return np.where(is_nan, np.float32("nan"), words).tobytes()
 
 
 def in_python(program, given):
@@ -137,24 +141,28 @@ def in_c(loaded, calls, folder, flags, compiler):
     return found
 
 
-def against_numpy(text, code, given, outcome, left):
+def against_numpy(text, code, given, outcome, left, is_exact=False):
     """Return how a call compares with real numpy. Raises AssertionError if nothing excuses a difference."""
     if verdict := _agreement(outcome, left, *plain_numpy.run(code, given)):
         return verdict
     node, error, odd = plain_numpy.run_closely(text, given)
     if _agreement(outcome, left, node, error):
         return "overlap that numpy misses"
+    if isinstance(error, OverflowError):  # numpy takes no integer beyond 64 bits, even if a mask follows.
+        return "beyond numpy"
     if outcome.fault:
         name, where = outcome.fault
         if any(int(where.rpartition(":")[2]) in odd[excuse] for excuse in _EXCUSES.get(name, ())):
             return "fault only here"
-    assert odd["inexact"], f"{outcome.fault} here, {error!r} in numpy; different are {_different(left, node)}"
+    assert odd["inexact"] and not is_exact, (
+        f"{outcome.fault} here, {error!r} in numpy; different are {_different(left, node)}"
+    )
     return "rounded"
 
 
 def _agreement(outcome, left, node, error):
     if outcome.fault:
-        return isinstance(error, IndexError | ValueError) and "fault in both"
+        return isinstance(error, IndexError | ValueError | ArithmeticError) and "fault in both"
     return not (error or _different(left, node)) and "equal"
 
 
@@ -183,7 +191,9 @@ def check(cases, folder, flags, compiler=None, report=None):
             calls.append((len(loaded), given))
             expected.append((path, outcome))
             try:
-                report.counts[f"calls: {against_numpy(text, code, given, outcome, left)}"] += 1
+                report.counts[
+                    f"calls: {against_numpy(text, code, given, outcome, left, name.startswith('whole'))}"
+                ] += 1
             except AssertionError as error:
                 report.failures.append(f"{path}: {error}")
         loaded.append(program)
@@ -194,8 +204,8 @@ def check(cases, folder, flags, compiler=None, report=None):
     return report
 
 
-def drawn(seeds):
-    return {f"r{seed}": (Writer(seed).text(), situations(seed)) for seed in seeds}
+def drawn(seeds, kind="arrays"):
+    return {f"{kind}{seed}": (WRITERS[kind](seed).text(), situations(seed)) for seed in seeds}
 
 
 def main(count, first=0):
@@ -205,7 +215,8 @@ def main(count, first=0):
     levels = [SANITIZED, ["-O0"], ["-O0"], ["-O2"], *[["-O0"]] * 11]  # An odd number gives each compiler all of them.
     for batch, start in enumerate(range(first, first + count, 100)):
         folder, known = Path(tempfile.mkdtemp(prefix="arrays")), len(report.failures)
-        cases = drawn(range(start, min(start + 100, first + count)))
+        kind = ("arrays", "lists", *["whole"] * 6)[batch % 8]
+        cases = drawn(range(start, min(start + 100, first + count)), kind)
         try:
             check(cases, folder, levels[batch % len(levels)], compilers[batch % len(compilers)], report)
         except AssertionError as error:

@@ -54,6 +54,7 @@ def run(code, attributes, **names):
         exec(code, scope)
         node = scope["Random"]()
         vars(node).update({name: np.copy(x) if isinstance(x, np.ndarray) else x for name, x in attributes.items()})
+        node.u = node.u.astype(int)  # A declared type limits what is stored, but not the arithmetic.
         try:
             node.merge()
         except Exception as error:
@@ -92,11 +93,14 @@ def _oddities(value, is_rounded):
         yield from ["ragged"] * (len({np.shape(item) for item in value}) > 1) + ["empty"] * (not value)
         yield from ["length 1"] * (len(value) == 1)
     elif isinstance(value, int | np.integer):
-        yield from ["negative"] * bool(value < 0) + ["inexact"] * bool(abs(value) > 2**14)
+        yield from ["negative"] * bool(value < 0) + ["large"] * (abs(int(value)) >= 2**16)
+        yield from ["inexact"] * (abs(int(value)) > 2**14) + ["zero"] * bool(value == 0)
     elif isinstance(value, float | np.floating | np.ndarray):
         yield from ["empty mask"] * (np.shape(value) == (0,) and value.dtype == bool)  # numpy lets it index any array.
         x = np.asarray(value, float)
         yield from ["length 1"] * (1 in x.shape)
+        yield from ["negative"] * bool((x < 0).any()) + ["large"] * (not (abs(x) < 2**16).all())
+        yield from ["zero"] * bool((x == 0).any())
         x = x[np.isfinite(x)]
         if (abs(x) > 2**14).any() or (abs(x % 1 - 0.5) < 1e-3 if is_rounded else x * 2**8 % 1).any():
             yield "inexact"
@@ -118,6 +122,7 @@ class _Noting(ast.NodeTransformer):
         if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store):
             node.value = ast.Call(ast.Name("target", ast.Load()), [node.value], [])
         is_value = isinstance(node, ast.expr) and not isinstance(node, ast.Constant | ast.Slice | ast.Tuple)
+        is_value |= isinstance(node, ast.Constant) and isinstance(node.value, int) and node.value >= 2**16
         if not is_value or isinstance(getattr(node, "ctx", None), ast.Store):
             return node
         if isinstance(node, ast.GeneratorExp):

@@ -1,4 +1,6 @@
-"""Write random rules on arrays. `python -m tests.rules.random_arrays COUNT [FIRST_SEED]` checks that many.
+"""Write random rules on arrays.
+
+`python -m tests.rules.random_arrays COUNT [FIRST_SEED]` checks that many, with those on lists and on whole numbers.
 
 The shapes usually match, so that most programs run to their end. All values are small multiples of a power of two, and
 whatever would round is wrapped in `np.rint`, so neither the order of a sum nor numpy's float64 changes a result.
@@ -238,7 +240,11 @@ class Writer:
     def iteration(self, count, d):
         """Return the head of a loop with so many passes, and its variables."""
         i, x = self.fresh("i"), self.fresh("e")
-        ends = self.pick("self.messages", "self.peers", "self.n", "1, self.peers") if count is None else count
+        ends = (
+            self.pick("self.messages", "self.peers", "self.n", "1, self.peers", "self.n, -1, -1")
+            if count is None
+            else count
+        )
         return self.pick(
             *[(f"for {i} in range({ends})", {i: "whole"})] * 3,
             lambda: (f"for {x} in {self.value((count,), d)}", {x: ()}),
@@ -256,7 +262,9 @@ class Writer:
             return self.pick("0", "1", "2", "self.round", "self.n", "self.k", "self.peers", *self.named("whole") * 3)
         return self.pick(
             lambda: self.whole(0),
-            lambda: f"({self.whole(d - 1)} {self.pick('+', '*')} {self.whole(0)})",
+            lambda: f"({self.whole(d - 1)} {self.pick('+', '*', '-')} {self.whole(0)})",
+            lambda: f"(({self.whole(d - 1)} - 4) {self.pick('//', '%')} {self.pick('3', '-2')})",
+            lambda: self.pick("-1", "(-self.round)"),
             lambda: f"{self.pick('min', 'max')}({self.whole(d - 1)}, {self.whole(0)})",
             lambda: f"abs({self.whole(0)} - self.round)",
             lambda: f"len({self.value((None,), d - 1)})",
@@ -444,7 +452,7 @@ class Writer:
         """Return three indices below 3."""
         return self.pick(
             *self.named("order") * 2,
-            self.pick("PICK", "np.arange(3)[::-1]", f"((np.arange(3) + {self.whole(0)}) % 3)"),
+            self.pick("PICK", "np.arange(3)[::-1]", f"((np.arange(3) - {self.whole(0)}) % 3)"),
             lambda: f"np.argsort({self.value((3,), d)}, kind='stable')",
             d > 0
             and (

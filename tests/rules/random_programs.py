@@ -1,10 +1,11 @@
-"""Write random rules that say everything the language has, without what it refuses."""
+"""Write random rules that say everything the language has, without what it refuses. Few of them end with a fault."""
 
 from __future__ import annotations
 
 import random
 
 _WHOLE = ["1", "2", "3", "7", "31", "33", "255", "65536", "2147483648", "4294967295"]
+_NEGATIVE = ["(-1)", "(-3)", "(-65536)", "(-2147483649)"]
 _FLOATS = ["0.0", "0.5", "1.0", "3.0", "0.1", "1e-45", "1e-38", "3.4e38", "16777217.0", "4294967296.0", "88.5"]
 _HEAD = """from gossamer.rules import *
 ZERO, HALF, MANY, YES = 0, 0.5, 2**20, True
@@ -35,7 +36,7 @@ class Writer:
         self.lines.append("    def see_loss(self, loss):")
         self.block({"loss": "f32"}, 2, 5, False)
         for name, kind in (("a", "u32"), ("p", "f32"), ("q", "f32"), ("seen", "bool")):
-            self.lines.append(f"        self.{name} = {self.expr(kind, {'loss': 'f32'}, 2)}")
+            self.lines.append(f"        self.{name} = {self.stored(kind, {'loss': 'f32'}, 2)}")
         self.lines.append("    def own_weight(self, others):")
         self.lines.append(f"        return {self.expr('f32', {'others': 'f32'}, 3, pure=True)}")
         return _HEAD.format(*options) + "\n".join(self.lines) + "\n"
@@ -74,20 +75,20 @@ class Writer:
                 known = [name for name, one in names.items() if one != "bool" and not name.startswith("i")]
                 if known:
                     name = r.choice(known)
-                    op = r.choice("+-*") if names[name] == "f32" else r.choice(["+", "-", "*", "//", "%", "^", "<<"])
+                    op = r.choice("+-*") if names[name] == "f32" else r.choice(["+", "-", "&", "|", "^"])
                     self.put(depth, f"{name} {op}= {self.expr(names[name], names, 2)}")
                 else:
                     self.put(depth, "pass")
             case 3:
                 name = {"u32": r.choice(["a", "b"]), "f32": r.choice(["p", "q", "rate"]), "bool": "seen"}[kind]
-                self.put(depth, f"self.{name} = {self.expr(kind, names, 3)}")
+                self.put(depth, f"self.{name} = {self.stored(kind, names, 3)}")
             case 4 | 5:
                 array, size = r.choice(_ARRAYS[kind])
                 index = self.index(size, names)
-                if kind != "bool" and r.random() < 0.3:
+                if kind != "bool" and r.random() < (0.3 if kind == "f32" else 0.03):
                     self.put(depth, f"self.{array}[{index}] {r.choice('+-*')}= {self.expr(kind, names, 2, quiet=True)}")
                 else:
-                    self.put(depth, f"self.{array}[{index}] = {self.expr(kind, names, 3)}")
+                    self.put(depth, f"self.{array}[{index}] = {self.stored(kind, names, 3, array)}")
             case 6 | 7:
                 self.put(depth, f"if {self.expr('bool', names, 2)}:")
                 self.block(names, depth + 1, 3, loop)
@@ -116,9 +117,15 @@ class Writer:
             case _:
                 self.put(depth, f"self.b = self.choose({r.randrange(4)}, self.ss)" if r.random() < 0.3 else "pass")
 
+    def stored(self, kind: str, names: dict[str, str], depth: int, array: str = "") -> str:
+        """Write a value that nearly always fits a field."""
+        value = self.expr(kind, names, depth)
+        is_masked = kind == "u32" and self.r.random() < 0.99
+        return f"({value}) & {'0xFFFF' if array in ('ks', 'ss') else '0xFFFFFFFF'}" if is_masked else value
+
     def index(self, size: str, names: dict[str, str]) -> str:
         index = self.expr("u32", names, 1, quiet=True)
-        return index if self.r.random() < 0.02 else f"({index}) % {size}"
+        return index if self.r.random() < 0.02 else f"({index}) % {self.r.choice(['', '-'])}{size}"
 
     def expr(self, kind: str, names: dict[str, str], depth: int, pure: bool = False, quiet: bool = False) -> str:
         """Write an expression; `pure` for weights and helpers, `quiet` for what may not draw anew."""
@@ -146,7 +153,13 @@ class Writer:
             own = [name for name, one in names.items() if one == kind]
             literals = {"u32": _WHOLE, "f32": _FLOATS, "bool": ["True"]}[kind]
             typed = r.choice(literals)
-            return r.choice([r.choice(leaves), r.choice(own or leaves), f"{kind}({typed})" if kind == "u32" else typed])
+            return r.choice(
+                [
+                    r.choice(leaves),
+                    r.choice(own or leaves),
+                    r.choice([f"u32({typed})", r.choice(_NEGATIVE)]) if kind == "u32" else typed,
+                ]
+            )
         calls = [(name, kinds) for name, result, kinds in self.helpers if result == kind]
         if calls and r.random() < 0.15:
             name, kinds = r.choice(calls)
@@ -163,15 +176,17 @@ class Writer:
         if kind == "u32":
             return r.choice(
                 [
-                    *(
-                        f"({go('u32')} {op} {go('u32')})"
-                        for op in ["+", "-", "*", "//", "%", "&", "|", "^", "<<", ">>"]
-                    ),
+                    *(f"({go('u32')} {op} {go('u32')})" for op in "+-&|^"),
+                    *(f"({go('u32')} {op} ({go('u32')} | 1))" for op in ("//", "%")),
+                    *(f"(({go('u32')} {op} ({go('u32')} % 70)) & 0xFFFFFFFFFF)" for op in ("<<", ">>")),
+                    f"({go('u32')} * {go('u32')} & 0xFFFFFFFF)",
+                    f"({go('u32')} % 99999 * {go('u32')})",
                     f"u32({go('f32')})",
                     f"u32({go('bool')})",
-                    f"~{go('u32')}",
-                    f"below({go('u32')}, {go('u32')})",
-                    f"mul_div({go('u32')}, {go('u32')}, {go('u32')})",
+                    f"int(min(1e12, max(-1e12, {go('f32')})))",
+                    f"{r.choice('~-')}{go('u32')}",
+                    f"below({go('u32')}, {go('u32')} & 0xFFFFFFFF)",
+                    f"mul_div({go('u32')} & 0xFFFFFFFF, {go('u32')} % 5, {go('u32')} % 9 + 4)",
                     "self.next()" if not pure and not quiet else "self.n",
                 ]
             )

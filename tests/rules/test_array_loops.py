@@ -70,7 +70,8 @@ def compare(path, name, monkeypatch, losses=(1.5,)):
         (True, "self.total -= exp(self.x[i])"),
         (True, "if self.x[i] > 0.0:\n    t = self.x[i] + f32(i)\n    self.y[i] = t"),
         (True, "if i > 64:\n    t = 2.0"),
-        (True, "self.n[i] = i * 5000 + self.n[i]"),
+        (True, "self.n[i] = (i * 5000 + self.n[i]) & 0xFFFF"),
+        (True, "self.y[0 - i] = self.x[i - 64] * ((2 - i) // 3)"),
         (True, "if i < 63 and self.x[i + 1] > 0.0:\n    self.y[i] = 1.0"),
         (True, "self.y[i] = self.x[i + 1] if i < 63 else max(0.0 / self.y[0], t)"),
         (True, "self.y[(5 * i) % 64] += f32(below(i << 26, 9))"),
@@ -110,7 +111,7 @@ class LoopWriter(Writer):
         self.put(depth + 1, f"v = self.w[i % {FACTS['parameters']}]")
         self.put(depth + 1, f"if {self.expr('bool', names, 2, quiet=True)}:")
         self.put(depth + 2, f"self.wide[i] = {self.expr('f32', names, 3, quiet=True)}")
-        self.put(depth + 1, f"self.whole[i] += {self.expr('u32', names, 3, quiet=True)}")
+        self.put(depth + 1, f"self.whole[i] = (self.whole[i] + {self.expr('u32', names, 3, quiet=True)}) % 2**32")
 
 
 @pytest.mark.long

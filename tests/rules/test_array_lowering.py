@@ -77,7 +77,7 @@ def node_of(program, **more):
         ("self.rows[:, self.counts] = 0", 0, "is a copy, so assigning to it has no effect"),
         ("x = self.w[self.w]", 0, "is not an array of whole numbers"),
         ("x = self.rows[self.rows > 0]", 0, "picks elements of a matrix by a mask"),
-        ("x = -self.counts", 0, "has no negative; write -self.counts.astype(f32)"),
+        ("x = -(self.counts > 0)", 0, "has no negative; write ~ or `not`"),
         ("x = (self.w > 0) + (self.w < 0)", 0, "calculates with conditions"),
         ("x = 0 < self.w < 1", 0, "write (a < b) & (b < c)"),
         ("if self.w > 0: return", 0, "write np.any(...) or np.all(...)"),
@@ -115,11 +115,9 @@ def test_what_could_differ_from_numpy_is_refused_at_its_line(tmp_path, body, lin
     [
         ("x = self.w\nself.w = self.old\nself.old = x", None),
         ("self.w, self.old = self.old, self.w", None),
-        ("self.counts[0] = max(0, self.round - 5)", "write max(a, b + c) - b"),
         ("x = self.w\nself.w[:] = self.old\nself.old = x", None),
         ("x = self.w.copy()\nself.w = self.old\nself.old = x", None),
         ("self.old, self.w = self.w, self.w * 2", None),
-        ("self.counts[0] = max(1, max(self.round, 5) - 5)", None),
     ],
 )
 def test_a_difference_from_python_that_may_surprise_gets_a_warning(tmp_path, body, said):

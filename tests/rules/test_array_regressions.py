@@ -47,6 +47,12 @@ RESULTS = {
     f"self.a = len(np.array({NOTHING}))": [0] * 6,
     "v = np.sqrt(np.arange(6) ** 2); v[0] = 0.5; self.a = np.floor(self.w) * v": [0.5, 2, 6, 12, 20, 30],
     "v = self.x; v = v; self.a = v": [1.5] * 6,
+    "self.a = np.arange(6) * (self.round - 2) * 0.5": [0, -0.5, -1, -1.5, -2, -2.5],
+    "self.a = np.arange(6) > 2 * (self.round - 2)": [1] * 6,
+    "self.a = np.arange(6) + max(self.round - 3, 1)": [1, 2, 3, 4, 5, 6],
+    "j = self.round - 2; self.a = np.full(6, j)": [-1] * 6,
+    "self.a = sum(i - 2 for i in range(3))": [-3] * 6,
+    "v = np.arange(6); v[0] = self.round - 2; self.a = v": [-1, 1, 2, 3, 4, 5],
 }  # fmt: skip
 # The body, its fault, and the text of the line that the fault names if that is another one.
 FAULTS = [
@@ -55,12 +61,6 @@ FAULTS = [
     ("self.x = np.where(self.round > 0, 1.0, self.w[9])", "INDEX", None),
     ("self.x = np.logical_and(self.round > 5, self.w[9] > 0)", "INDEX", None),
     ("self.x = np.logical_or(self.round < 5, self.w[9] > 0)", "INDEX", None),
-    ("self.a = np.arange(6) * (self.round - 2) * 0.5", "RANGE", None),
-    ("self.a = np.arange(6) > 2 * (self.round - 2)", "RANGE", None),
-    ("self.a = np.arange(6) + max(self.round - 3, 1)", "RANGE", None),
-    ("j = self.round - 2; self.a = np.full(6, j)", "RANGE", None),
-    ("self.x = sum(i - 2 for i in range(3))", "RANGE", None),
-    ("v = np.arange(6); v[0] = self.round - 2; self.a = v", "RANGE", None),
     (f"self.a = np.stack({NOTHING}).sum(0)", "EMPTY", None),
     (f"self.a = np.median(np.vstack({NOTHING}), axis=0)", "EMPTY", None),
     (f"self.x = len(np.concatenate({NOTHING}))", "EMPTY", None),
@@ -77,8 +77,8 @@ REFUSALS = {
     "v = np.ones(self.n - (self.peers - self.round))": "without a bound",
     "v = np.ones(self.n - (self.peers - 9) * 2)": "without a bound",
 }
-# A length that has wrapped twice exceeds its bound. Only C has a temporary that it could overflow.
-TOO_LONG = ["v = np.ones(self.n - 4294967290)", "v = np.array([np.ones(self.n - 4294967290)])"]
+# A length exceeds its bound if a variable is negative and no line shows that. Only C has a temporary to overflow.
+TOO_LONG = [f"j = 0; j -= 9; v = {array}" for array in ("np.ones(self.n - j)", "np.array([np.ones(self.n - j)])")]
 
 
 def loaded(body, path):

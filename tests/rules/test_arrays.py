@@ -60,6 +60,7 @@ CASES = """
 2 * x - x / 4 + x * x - n
 x**2 + abs(x) ** 0.5 + 2**x + x**n + x**-1 + abs(x) ** 1.7
 [(-2) ** n, 2**n, 2 ** -two, 0.999**1000, (-1.01) ** 101, 1 / 2 ** (20 * two), math.pow(n, 2), n**2]
+[int(x[1]), self.step(two - n)]
 [1 / (n + 1), (two - n) / 2, max(0, two - n) * 0.5, abs(two - n), -n, n + -1, float(n), int(7.9), (n > two) + 0.5]
 [math.floor(2.7), math.ceil(2.1), round(2.5), math.sqrt(n), math.exp(1), math.log(n), math.fabs(-2), float('inf')]
 total = 0; for v in x: total += v; [total]
@@ -151,14 +152,14 @@ FAULTS = {
     "[x[-7]]": "INDEX",
     "x[PICK * 2]": "INDEX",
     "[x[6:].max()]": "EMPTY",
-    "[int(x[1])]": "RANGE",
-    "d = two - n; [d / 2]": "RANGE",
+    "[int(x[3] * 1e20)]": "RANGE",
+    "d = two - 2; [n / d]": "ZERO",
     "np.zeros(two - n)": "RANGE",
     "rows = [x]; rows.append(x[1:]); np.array(rows)[0]": "SHAPE",
     "m[PICK, PICK]": "INDEX",
     "(m @ m)[0]": "SHAPE",
     "[np.quantile(x, n)]": "RANGE",
-    "[self.step(two - n)]": "RANGE",
+    "np.arange(n) // (two - 2)": "ZERO",
     "while True: x += 1; x": "STEPS",
 }
 ALL = [*CASES, *FAULTS]

@@ -157,7 +157,7 @@ def test_faults_name_file_and_line(line: str, said: str, tmp_path: Path) -> None
     def share(self):
         {line}
     def long(self) -> u32:
-        for i in range(self.count - 5):
+        for i in range(self.count - 5, 2**40):
             pass
         return 0
 """,

@@ -122,7 +122,7 @@ def test_a_free_node_is_charged_for_the_steps_that_it_took(tmp_path: Path) -> No
 @pytest.mark.long(after=1)
 @pytest.mark.parametrize("place", ["numpy", "native"])
 def test_too_many_steps_stop_the_run_at_their_line(place: str, tmp_path: Path) -> None:
-    job = job_of(tmp_path, "    def begin_round(self):\n        self.local_steps -= 3")
+    job = job_of(tmp_path, "    def begin_round(self):\n        self.local_steps += 65535")
     with pytest.raises(CoreError, match=r"mine\.py:4.*local_steps"):
         run(job, place, tmp_path)
 

@@ -7,14 +7,14 @@ import shutil
 import pytest
 
 from gossamer.native import available
-from tests.rules.array_checks import SANITIZED, Outcome, against_numpy, check, drawn, situation
+from tests.rules.array_checks import SANITIZED, WRITERS, Outcome, against_numpy, check, drawn, situation
 from tests.rules.random_arrays import HEAD
 
 needs_compiler = pytest.mark.skipif(not available(), reason="no C compiler here")
 
 
-def passes(seeds, folder, flags, compiler=None):
-    report = check(drawn(seeds), folder, flags, compiler)
+def passes(seeds, folder, flags, compiler=None, kind="arrays"):
+    report = check(drawn(seeds, kind), folder, flags, compiler)
     assert not report.failures, "\n".join(report.failures)
     assert report.counts["accepted"] >= 0.85 * len(seeds), report.refusals
     assert report.counts["calls: equal"] >= 0.7 * 3 * len(seeds), report.counts
@@ -23,6 +23,12 @@ def passes(seeds, folder, flags, compiler=None):
 @needs_compiler
 def test_a_few(tmp_path):
     passes(range(20), tmp_path, ["-O0"])
+
+
+@needs_compiler
+@pytest.mark.parametrize(("kind", "count"), [("whole", 40), ("lists", 8)])
+def test_a_few_of_another_kind(kind, count, tmp_path):
+    passes(range(count), tmp_path, ["-O0"], kind=kind)
 
 
 @pytest.mark.long
@@ -35,10 +41,11 @@ def test_a_sample(seeds, flags, tmp_path):
 @pytest.mark.slow
 @needs_compiler
 @pytest.mark.parametrize("batch", range(10))
-def test_a_thousand(batch, tmp_path):
+def test_a_thousand_of_each_kind(batch, tmp_path):
     compilers = [name for name in ("gcc", "clang") if shutil.which(name)] or [None]
     flags = (SANITIZED, ["-O0"], ["-O1"], ["-O2"], ["-O3"])[batch % 5]
-    passes(range(1000 + 100 * batch, 1100 + 100 * batch), tmp_path, flags, compilers[batch % len(compilers)])
+    for kind in WRITERS:
+        passes(range(1000 + 100 * batch, 1100 + 100 * batch), tmp_path, flags, compilers[batch % len(compilers)], kind)
 
 
 @pytest.mark.parametrize(

@@ -22,8 +22,8 @@ LOSSES = (1.5, 0.0, -0.0, NAN, INF, 1e-45, 3e38, -INF, 2.0, 1e-39, -1.0, 0.1)
 W = np.array([0, -0.0, 1, -1, 0.5, NAN, INF, -INF, 1e-45, -1e-45, 1e-38, 3.4e38, 2**32, 100, -100, 1 / 3], np.float32)
 
 
-def python_node(program):
-    node = program.node(program.values({}, FACTS["rounds"]), **FACTS, seed=7, id=3)
+def python_node(program, given=None):
+    node = program.node(program.values(given or {}, FACTS["rounds"]), **FACTS, seed=7, id=3)
     node.begin(round=2, peers=3, samples=50, rate=0.5, floor=2**-10, first_rate=0.75, w=W, start=W[::-1].copy())
     return node
 

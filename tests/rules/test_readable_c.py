@@ -75,8 +75,8 @@ def test_constants_keep_their_names(tmp_path: Path) -> None:
     lines = [line.strip() for line in c_source(program(tmp_path, EXPLAINED), None).splitlines()]
     assert [line for line in lines if line.startswith("#define")] == [
         "#define POLICY_STEP_AT 0",
-        "#define POLICY_LIMIT 3u",
-        "#define POLICY_LIMIT_ 7u",
+        "#define POLICY_LIMIT INT64_C(3)",
+        "#define POLICY_LIMIT_ INT64_C(7)",
         "#define POLICY_YES true",
         "#define POLICY_SIZE_MAX (-0.25f)",
         "#define POLICY_LIMIT__ 3.0f",
@@ -90,9 +90,7 @@ def test_docstrings_and_comments_stand_above_what_they_describe(tmp_path: Path) 
     assert "/* Count the rounds. */\n" in text
     assert "    /* The rounds so far. */\n    uint32_t seen;\n    uint32_t is_late;\n" in text
     assert "/* Count one round.\n\n   The loss does not matter. */\nstatic void policy_see_loss(" in text
-    assert (
-        "    /* A whole line\n       and another.\n       The end of a line. */\n    uint32_t my_POLICY_LIMIT" in text
-    )
+    assert "    /* A whole line\n       and another.\n       The end of a line. */\n    int64_t my_POLICY_LIMIT" in text
 
 
 def test_the_c_is_the_same_after_the_class_ran_as_python(tmp_path: Path) -> None:

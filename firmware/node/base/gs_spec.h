@@ -840,7 +840,8 @@ enum {
     X(LOCAL_STEPS, 14, "sets local_steps above 65,535, or above what the draws of dropout allow; limit it with min") \
     X(SHAPE, 15, "the shapes of the arrays do not match; give them one length, or add an axis with [:, None]") \
     X(EMPTY, 16, "needs an element, but the array or list is empty; test its length first") \
-    X(RANGE, 17, "a number is negative or too large; compare before you subtract, or compute with floats") \
+    X(RANGE, 17, "a number does not fit its type; compute with floats, or wrap it with a mask such as & 0xFFFFFFFF") \
+    X(ZERO, 18, "divides by zero; test the divisor first") \
     X(WHOLE, 20, "`pack` would send only the first of the `parts`; use pack_part, or remove `parts`") \
     X(GAPS, 21, "packs parts of both w and other arrays, so `message` cannot fill their gaps; use `read` instead")
 

@@ -10,9 +10,9 @@
 /* --- lengths ---------------------------------------------------------------------------------------------------- */
 
 /* One end of a slice of `count` elements, as Python understands it. */
-static inline uint32_t gs_rules_slice_end(uint32_t given, uint32_t count)
+static inline uint32_t gs_rules_slice_end(int64_t given, uint32_t count)
 {
-    return given < GS_RULES_SIGN ? gs_rules_min(given, count) : count - gs_rules_min(0u - given, count);
+    return (uint32_t)(given < 0 ? gs_rules_whole_max(given + count, 0) : gs_rules_whole_min(given, count));
 }
 
 /* a * b, or the greatest number if that overflows. */
@@ -147,6 +147,65 @@ static inline void gs_rules_argsort(uint32_t *indices, uint32_t stride, const vo
         gs_rules_set_item(&sorting, i, i);
     }
     gs_rules_heapsort(&sorting, count);
+}
+
+/* Numbers that lie `stride` apart, for sorting where some whole numbers are signed. */
+typedef struct {
+    void *items;
+    uint32_t stride;
+    enum { GS_RULES_U32, GS_RULES_I32, GS_RULES_I64, GS_RULES_F32 } type;
+} gs_rules_line_t;
+
+/* A whole number of a line, or one that orders its floats. */
+static inline int64_t gs_rules_line_get(gs_rules_line_t line, uint32_t index)
+{
+    if (line.type == GS_RULES_I64) {
+        return ((const gs_rules_whole_t *)line.items)[gs_rules_offset_of(index, line.stride)];
+    }
+    const gs_rules_sorting_t words = {line.items, line.stride, NULL, 0, line.type == GS_RULES_F32};
+    const uint32_t word = (uint32_t)(gs_rules_order_of(&words, index) >> 32);
+    return line.type == GS_RULES_I32 ? gs_rules_whole_of_i32(word) : (int64_t)word;
+}
+
+static inline void gs_rules_line_set(gs_rules_line_t line, uint32_t index, int64_t value)
+{
+    if (line.type == GS_RULES_I64) {
+        ((gs_rules_whole_t *)line.items)[gs_rules_offset_of(index, line.stride)] = value;
+    } else {
+        ((gs_rules_word_t *)line.items)[gs_rules_offset_of(index, line.stride)] = (uint32_t)value;
+    }
+}
+
+static inline bool gs_rules_line_is_after(int64_t a, int64_t b, gs_rules_line_t keys, bool by_keys)
+{
+    const int64_t first = by_keys ? gs_rules_line_get(keys, (uint32_t)a) : a;
+    const int64_t second = by_keys ? gs_rules_line_get(keys, (uint32_t)b) : b;
+    return first == second ? a > b : first > second;
+}
+
+/* Sort a line by heapsort, or with `by_keys` fill it with the sorted indices of the keys. */
+static inline void gs_rules_sort_whole(gs_rules_line_t line, gs_rules_line_t keys, uint32_t count, bool by_keys)
+{
+    for (uint32_t i = 0; by_keys && i < count; ++i) {
+        gs_rules_line_set(line, i, i);
+    }
+    for (uint32_t unbuilt = count / 2; count > 1;) {
+        const bool is_built = unbuilt == 0;
+        const int64_t item = gs_rules_line_get(line, is_built ? --count : --unbuilt);
+        if (is_built) {
+            gs_rules_line_set(line, count, gs_rules_line_get(line, 0));
+        }
+        uint32_t parent = unbuilt;
+        for (uint32_t child; (child = 2 * parent + 1) < count; parent = child) {
+            child += child + 1 < count && gs_rules_line_is_after(gs_rules_line_get(line, child + 1),
+                                                                 gs_rules_line_get(line, child), keys, by_keys);
+            if (!gs_rules_line_is_after(gs_rules_line_get(line, child), item, keys, by_keys)) {
+                break;
+            }
+            gs_rules_line_set(line, parent, gs_rules_line_get(line, child));
+        }
+        gs_rules_line_set(line, parent, item);
+    }
 }
 
 /* This sorts the values. The result is NaN if there is none, or if one is NaN. */

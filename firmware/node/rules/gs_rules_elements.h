@@ -4,26 +4,12 @@
 
 #include "gs_rules_math.h"
 
-#define GS_RULES_SIGN 0x80000000u /* A length is less, so a whole number with this bit has wrapped below 0. */
-
-static inline uint32_t gs_rules_magnitude(uint32_t a)
-{
-    return a < GS_RULES_SIGN ? a : 0u - a;
-}
+#define GS_RULES_SIGN 0x80000000u /* of a float or a signed word */
 
 /* Where an element lies in a matrix, or a position that no array has. */
 static inline uint32_t gs_rules_position(uint32_t i, uint32_t j, uint32_t rows, uint32_t columns)
 {
     return i < rows && j < columns ? i * columns + j : UINT32_MAX;
-}
-
-static inline uint32_t gs_rules_whole_power(uint32_t base, uint32_t exponent)
-{
-    uint32_t result = 1;
-    for (; exponent != 0; exponent >>= 1, base *= base) {
-        result *= exponent & 1u ? base : 1u;
-    }
-    return result;
 }
 
 /* As numpy's: NaN wins. */

@@ -127,7 +127,7 @@ def result(frame: Frame, operation: Operation) -> Value:
         raise RefusedError(written.at, "has rows whose length varies", "fill a scratch field, or return .reshape(-1)")
     out = tree.Array(f"{array.element}[]", "argument", RESULT, tree.Length("u32", RESULT, at=NOWHERE), at=NOWHERE)
     code.take(size := count_of(array.shape))
-    code.require(compare("<=", size, out.length), "INDEX")  # This fails only if a whole number has wrapped.
+    code.require(compare("<=", size, out.length), "INDEX")  # This fails only if a bound is wrong.
     frame.write(whole_view(out, array.shape, array.bounds), array)
     return array.shape[0]
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.numbers import NOWHERE, ONE, ZERO, compare, is_static
+from gossamer.rules._arrays.numbers import LENGTH_END, NOWHERE, ONE, ZERO, compare, fact, is_static, logic
 from gossamer.rules._arrays.sizes import Bounds
 from gossamer.rules._tree import Expr, Piece
 
@@ -56,10 +56,12 @@ class Code:
         if isinstance(value, tree.Convert) and isinstance(value.value, tree.Literal) and value.type == "f32":
             return value
         if is_static(value) or isinstance(value, tree.Local):
+            if isinstance(value, tree.Binary):  # Its faults belong here, wherever it is used.
+                self.emit(tree.Do(value, at=self.statement))
             return value
         found = self.variable(hint, value)
         if value.type == "u32":
-            self.bounds.note(found, self.bounds.of(value))
+            self.bounds.note_value(found, value)
         return found
 
     def pin(self, value: Expr, hint: str = "value") -> Expr:
@@ -67,6 +69,16 @@ class Code:
         if (key := repr(value)) not in self._pinned:
             self._pinned[key] = self.let(value, hint)
         return self._pinned[key]
+
+    def exactly(self, op: str, a: Expr, b: Expr) -> Expr:
+        """Return `a op b` as an author means it, so that whole numbers do not wrap around."""
+        return tree.Binary(a.type, op, a, b, at=self.at)
+
+    def require_length(self, length: Expr) -> None:
+        """Append a check that an array can be so long."""
+        is_small = isinstance(length, tree.Literal) and 0 <= length.value < 2**31
+        if not (is_small or isinstance(length, tree.Length) or length == fact("parameters")):
+            self.require_once(logic("and", compare(">=", length, ZERO), compare("<", length, LENGTH_END)), "RANGE")
 
     def forget(self) -> None:
         """Note that the numbers that were pinned may have changed."""

@@ -4,16 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import numbers, stretching
 from gossamer.rules._arrays.code import Code, RefusedError
 from gossamer.rules._arrays.frame import Frame, Value, as_number
-from gossamer.rules._arrays.numbers import NEGATIVE, NOWHERE, ONE, ZERO, compare, is_constant, is_static
+from gossamer.rules._arrays.numbers import ONE, ZERO, compare, is_constant, is_static
 from gossamer.rules._arrays.sizes import Size, smallest
 from gossamer.rules._arrays.values import Elements, Index, Lazy, View, rearranged
-from gossamer.rules._operations import ARITHMETIC, COMPARISONS, NOT_EMPTY, Operation, form_of, is_shared
+from gossamer.rules._limits import ELEMENTS_MAX
+from gossamer.rules._operations import ARITHMETIC, COMPARISONS, NOT_EMPTY, WRAPS, Operation, form_of, is_shared
 from gossamer.rules._tree import Expr
+
+_MAY_FAIL: Final = frozenset(ARITHMETIC) - {"&", "|", "^"} | {
+    "negative",
+    "square",
+    "power",
+    "magnitude",
+    "int",
+    "unsigned",
+}
 
 
 def elementwise(frame: Frame, operation: Operation) -> Value:
@@ -43,7 +54,7 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
         operation.name != "copy" and operation.at is operation.operands[0].at and is_shared(operation.operands[0])
     )
     is_shallow = is_implicit or (form.is_list and form.rank == 2)
-    return Lazy(
+    found = Lazy(
         element=form.element,
         shape=like.shape,
         bounds=like.bounds,
@@ -53,6 +64,16 @@ def elementwise(frame: Frame, operation: Operation) -> Value:
         sources=tuple(read for array in arrays for read in array.reads),
         has_loop=any(array.is_costly for array in arrays),
     )
+    if form.element == "u32" and operation.name in _MAY_FAIL:
+        _check_elements(code, found)
+    return found
+
+
+def _check_elements(code: Code, array: Lazy) -> None:
+    """Compute all elements for their faults, which numpy would meet now, even if some are never used."""
+    code.require(compare("<=", numbers.count_of(array.shape), numbers.whole(ELEMENTS_MAX)), "STEPS")
+    with code.each(array.shape) as index:
+        code.emit(tree.Do(array.get(index), at=code.statement))
 
 
 def _check_order(frame: Frame, operation: Operation) -> None:
@@ -84,13 +105,14 @@ def broadcast(frame: Frame, value: Value, written: Expr, like: Elements, unit_ax
 def _formula(code: Code, operation: Operation, values: Sequence[Expr]) -> Expr:
     """Return one element of an operation's result."""
     name, kind, first = operation.name, operation.form.element, values[0]
+    at = operation.at
     match name:
         case _ if name in ARITHMETIC:
-            return numbers.binary(name, *values)
+            return (tree.Wrapping if operation.detail == WRAPS else tree.Binary)(kind, name, first, values[1], at=at)
         case _ if name in COMPARISONS:
             return compare(name, *values)
         case "negative" | "~" | "not":
-            return tree.Unary(kind, "-" if name == "negative" else name, first, at=NOWHERE)
+            return tree.Unary(kind, "-" if name == "negative" else name, first, at=at)
         case "and" | "or":
             return numbers.logic(name, *values)
         case "copy" | "float" | "whole":
@@ -101,28 +123,20 @@ def _formula(code: Code, operation: Operation, values: Sequence[Expr]) -> Expr:
             return numbers.choose(values[2], *values[:2])
         case "square" | "isnan":
             first = first if isinstance(first, tree.Item) else code.let(first, "x")
-            return numbers.binary("*", first, first) if name == "square" else compare("!=", first, first)
+            return tree.Binary(kind, "*", first, first, at=at) if name == "square" else compare("!=", first, first)
         case "minimum" | "maximum" | "power" if kind == "u32":
-            return numbers.call(kind, "whole_power" if name == "power" else name[:3], *values)
-    return numbers.call(kind, name, *values)
-
-
-def conversion(frame: Frame, operation: Operation) -> Value:
-    """Lower `checked float`, `checked whole` and `int`, which are faults where Python's result would be lost."""
-    code = frame.code
-    value = code.let(frame.number(operation.operands[0]))
-    if operation.name == "int":
-        low, high = (tree.Literal("f32", end, at=NOWHERE) for end in (-1.0, 2.0**32))
-        code.require(numbers.logic("and", compare(">", value, low), compare("<", value, high)), "RANGE")
-    else:
-        code.require(compare("<", value, NEGATIVE), "RANGE")
-    return numbers.convert(operation.type, value)
+            name = "whole_power" if name == "power" else name[:3]
+        case "position":
+            values = [*map(numbers.from_end, values[:2], values[2:]), *values[2:]]
+    return tree.Call(kind, name, tuple(values), at=at)
 
 
 def full(frame: Frame, operation: Operation) -> Value:
     """Lower an array with one value throughout."""
     *shape, value = (frame.code.pin(as_number(value)) for value in frame.operands(operation.operands))
-    bounds = tuple(_checked_length(frame.code, length) for length in shape)
+    for length in shape:
+        frame.code.require_length(length)
+    bounds = tuple(map(frame.code.bounds.size, shape))
     return Lazy(element=operation.form.element, shape=tuple(shape), bounds=bounds, compute=lambda _: value)
 
 
@@ -130,15 +144,13 @@ def arange(frame: Frame, operation: Operation) -> Value:
     """Lower an array of successive numbers."""
     code = frame.code
     first, end = (code.pin(as_number(value)) for value in frame.operands(operation.operands))
-    _checked_length(code, first)
-    bounds, count = (_checked_length(code, end),), code.pin(numbers.distance(first, end), "count")
-    return Lazy(element="u32", shape=(count,), bounds=bounds, compute=lambda index: numbers.add(first, index[0]))
+    code.require_length(count := code.pin(numbers.distance(first, end), "count"))
+    at, bounds = code.at, (code.bounds.passes(first, end),)
 
+    def element(index: Index) -> Expr:
+        return index[0] if first == ZERO else tree.Binary("u32", "+", first, index[0], at=at)
 
-def _checked_length(code: Code, length: Expr) -> Size | None:
-    if code.bounds.certain(length) is None:
-        code.require(compare("<", length, NEGATIVE), "RANGE")
-    return code.bounds.size(length)
+    return Lazy(element="u32", shape=(count,), bounds=bounds, compute=element)
 
 
 def same(frame: Frame, operation: Operation) -> Value:

@@ -140,7 +140,6 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     **dict.fromkeys(REDUCTIONS, stretching.reduction),
     **dict.fromkeys(BUILT, lists.built),
     **dict.fromkeys(("sort", "argsort"), reductions.sort),
-    **dict.fromkeys(("checked float", "checked whole", "int"), elementwise.conversion),
     "cumsum": reductions.cumsum,
     "matmul": reductions.matmul,
     "full": elementwise.full,

@@ -140,7 +140,7 @@ class Frame:
         """Return a new temporary with the shape of an array."""
         temporary = self.allocate(at, array.element, holders)
         self.resize(temporary, array.size)
-        if not all(map(self.code.bounds.is_safe, array.shape)):  # This fails only if a whole number has wrapped.
+        if not all(map(self.code.bounds.is_safe, array.shape)):  # This fails only if a bound is wrong.
             self.code.require(compare("<=", count_of(array.shape), temporary.length), "INDEX")
         return replace(whole_view(temporary, array.shape, array.bounds), capacity=array.size, borrows=array.borrows)
 

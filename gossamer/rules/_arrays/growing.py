@@ -95,7 +95,7 @@ class GrowingLists:
         return longer
 
     def _check_room(self, view: View, size: Expr) -> None:
-        for root in sorted(view.roots):  # These fail only if a whole number has wrapped.
+        for root in sorted(view.roots):  # These fail only if a bound is wrong.
             self._frame.code.require(compare("<=", size, self._frame.knowledge.arrays[root].length), "INDEX")
 
     def _make_room(self, name: str, operation: Operation, width: Size | None) -> None:

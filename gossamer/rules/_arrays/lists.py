@@ -11,7 +11,7 @@ from gossamer.rules._arrays.calls import read_message
 from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import common
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, compare, is_constant, multiply, subtract
-from gossamer.rules._arrays.sizes import Bound, Size, either, product
+from gossamer.rules._arrays.sizes import Size, either, product
 from gossamer.rules._arrays.values import Elements, Lazy, Root, View, single, whole_view
 from gossamer.rules._operations import BUILT, Comprehension, Operation, is_operation, is_shared
 from gossamer.rules._tree import Expr
@@ -92,8 +92,8 @@ class _Items:
                 frame.lower_statement(piece)
             first, end = (code.pin(as_number(value), "end") for value in frame.operands([head.first, head.end]))
             counter, before = tree.Local("u32", head.counter, at=head.at), self.count
-            bound = code.bounds.size(end)
-            code.bounds.note(counter, Bound(bound) if bound else None)
+            bound = code.bounds.passes(first, end)
+            code.bounds.note(counter, code.bounds.counter(first, end))
             code.emit(tree.Take(numbers.distance(first, end), at=head.at))
             kept = code.variable("count", before) if comprehension.tests or self._is_ragged else None
             with code.block() as body, ExitStack() as tests:
@@ -179,7 +179,7 @@ class _Items:
             self._code.assign(target.get(index), numbers.zero(target.element))
 
     def _place(self, position: Expr, rank: int) -> View:
-        """Return the memory of an item. Its check fails only if a whole number has wrapped."""
+        """Return the memory of an item. Its check fails only if a bound is wrong."""
         assert self._array
         offset = multiply(position, self._width)
         if not self._code.bounds.is_safe(end := add(offset, self._width)):
@@ -189,9 +189,9 @@ class _Items:
     def _put(self, item: Elements, position: Expr) -> None:
         code = self._code
         if self.sum:
-            code.assign(self.sum, numbers.binary("+", self.sum, item.get(())))
+            code.assign(self.sum, code.exactly("+", self.sum, item.get(())))
             return
         target = self._place(ZERO if self._is_sum else position, len(item.shape))
         with code.each(target.shape) as index:
             place, value = target.get(index), item.get(index)
-            code.assign(place, numbers.binary("+", place, value) if self._is_sum else value)
+            code.assign(place, code.exactly("+", place, value) if self._is_sum else value)

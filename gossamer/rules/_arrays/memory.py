@@ -14,6 +14,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.numbers import call
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._tree import Expr
+from gossamer.rules._whole.ranges import Ranges
 
 
 @dataclass
@@ -51,8 +52,11 @@ class Memory:
             for name in names:
                 self._conflicts[name].add(other)
 
-    def place(self, methods: Sequence[str]) -> tuple[dict[str, tree.Temporary], dict[str, Expr]]:
+    def place(self, methods: Sequence[str], ranges: Ranges | None) -> tuple[dict[str, tree.Temporary], dict[str, Expr]]:
         """Return the temporaries, and the size of each pool. `methods` has callees before their callers."""
+        for name, request in self.requests.items():
+            if ranges and request.element == "u32" and ranges.storage(("temporary", name)) == "i64":
+                request.element = "i64"
         reached: dict[str, set[str]] = {method: set() for method in methods}
         for name, request in self.requests.items():
             reached[request.method].add(name)
@@ -75,7 +79,8 @@ class Memory:
         ends: defaultdict[str, list[Size]] = defaultdict(list)
         for name, (_, end) in spans.items():
             ends[self.requests[name].element].append(end)
-        return temporaries, {element: _greatest(ends[element]) for element in ("f32", "u32", "bool") if element in ends}
+        elements = [element for element in ("f32", "u32", "i64", "bool") if element in ends]
+        return temporaries, {element: _greatest(ends[element]) for element in elements}
 
 
 def _first_fit(size: Size, taken: Sequence[tuple[Size, Size]]) -> Size:

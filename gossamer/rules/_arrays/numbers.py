@@ -1,4 +1,4 @@
-"""Build the arithmetic on lengths and offsets, without terms that have no effect."""
+"""Build the arithmetic on lengths and offsets, which is modulo 2^32, without terms that have no effect."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def whole(number: int) -> Expr:
 
 ZERO: Final = whole(0)
 ONE: Final = whole(1)
-NEGATIVE: Final = whole(2**31)  # No length is as great, so such a number has wrapped around.
+LENGTH_END: Final = whole(2**31)  # No length is as great.
 
 
 def zero(kind: str) -> Expr:
@@ -59,7 +59,12 @@ def multiply(a: Expr, b: Expr) -> Expr:
 
 
 def distance(first: Expr, end: Expr) -> Expr:
-    """Return how many numbers a range has."""
+    """Return how many numbers a range has. It stops at the greatest u32."""
+    return end if first == ZERO and is_natural(end) else call("u32", "distance", first, end)
+
+
+def gap(first: Expr, end: Expr) -> Expr:
+    """Do the same for two positions in an array."""
     return end if first == ZERO else choose(compare(">", end, first), subtract(end, first), ZERO)
 
 
@@ -97,6 +102,22 @@ def convert(kind: str, value: Expr) -> Expr:
 def call(kind: str, name: str, *arguments: Expr) -> Expr:
     """Call a function of the language, or one of gs_rules_arrays.h."""
     return tree.Call(kind, name, arguments, at=NOWHERE)
+
+
+def is_natural(value: Expr) -> bool:
+    """Tell whether the text of a whole number shows that it is not negative."""
+    if isinstance(value, tree.Binary):
+        return value.op != "-" and is_natural(value.left) and is_natural(value.right)
+    if isinstance(value, tree.Literal):
+        return bool(value.value >= 0)
+    return type(value) in (tree.Fact, tree.Option, tree.Length)
+
+
+def from_end(index: Expr, count: Expr) -> Expr:
+    """Return the position that an index names, or one that no array has."""
+    if isinstance(index, tree.Literal) and index.value < 0:
+        return subtract(count, whole(min(-index.value, 2**31)))
+    return index if is_natural(index) else call("u32", "from_end", index, count)
 
 
 def is_constant(value: Expr) -> bool:

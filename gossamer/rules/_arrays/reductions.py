@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -85,7 +86,7 @@ def _fold(code: Code, operation: Operation, line: Elements, count: Expr) -> Expr
     name = operation.name
     if name in EXTREMES:
         return _extreme(code, name, line)
-    total = _sum(code, line, lambda x: x)
+    total = _sum(code, line, lambda x: x, operation.at)
     if name == "sum":
         return total
     mean = code.let(binary("/", total, convert("f32", count)), "mean")
@@ -96,13 +97,14 @@ def _fold(code: Code, operation: Operation, line: Elements, count: Expr) -> Expr
         deviation = code.let(binary("-", x, mean), "deviation")
         return binary("*", deviation, deviation)
 
-    return binary("/", _sum(code, line, square), convert("f32", numbers.distance(operation.operands[1], count)))
+    return binary("/", _sum(code, line, square), convert("f32", numbers.gap(operation.operands[1], count)))
 
 
-def _sum(code: Code, line: Elements, term: Callable[[Expr], Expr]) -> Expr:
+def _sum(code: Code, line: Elements, term: Callable[[Expr], Expr], at: ast.AST = numbers.NOWHERE) -> Expr:
+    """Add up. `at` is the text whose line an overflow names."""
     total = code.variable("sum", numbers.zero(line.element))
     with code.each(line.shape) as index:
-        code.assign(total, binary("+", total, term(line.get(index))))
+        code.assign(total, tree.Binary(total.type, "+", total, term(line.get(index)), at=at))
     return total
 
 
@@ -138,7 +140,7 @@ def cumsum(frame: Frame, operation: Operation) -> Value:
     code.take(array.shape[0])
     found, total = frame.space_for(array, operation.at), code.variable("sum", numbers.zero(array.element))
     with code.each(array.shape) as index:
-        code.assign(total, binary("+", total, array.get(index)))
+        code.assign(total, code.exactly("+", total, array.get(index)))
         code.assign(found.get(index), total)
     return replace(found, borrows=frozenset())
 

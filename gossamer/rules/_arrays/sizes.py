@@ -122,11 +122,18 @@ def either(a: Size | None, b: Size | None) -> Size | None:
     return a and b and a | b
 
 
+def _sum(a: Size | None, b: Size | None) -> Size | None:
+    return a and b and a + b
+
+
 class Bound(NamedTuple):
-    """A whole number is at most `size`, unless it `may_wrap` and has become negative."""
+    """A whole number is at most `size`, and at least -`depth` unless that is None.
+
+    What its text does not show to be negative counts as 0 or more. So a bound can be wrong, and a store checks it.
+    """
 
     size: Size
-    may_wrap: bool = False
+    depth: Size | None = Size()
 
 
 class Bounds:
@@ -134,58 +141,99 @@ class Bounds:
 
     def __init__(self) -> None:
         self._known: dict[str, Bound] = {}
+        self._depths: dict[str, Size | None] = {}  # also of the variables that have no upper bound
 
     def note(self, value: Expr, bound: Bound | None) -> None:
         """Note the bound of a variable that is assigned only once, or of an array's length."""
         if bound:
             self._known[repr(value)] = bound
 
+    def note_value(self, variable: Expr, value: Expr) -> None:
+        """Note the only value that a variable is assigned."""
+        if found := self.of(value):
+            self.note(variable, found)
+        elif not _is_difference(value):
+            self._depths[repr(variable)] = self._depth(value)
+
     def size(self, value: Expr) -> Size | None:
-        """Return the bound of a number that is known not to be negative."""
-        found = self.of(value)
-        return found.size if found else None
+        """Return the upper bound of a number."""
+        if isinstance(value, tree.Local | tree.Length):
+            return found.size if (found := self._known.get(repr(value))) else None
+        return _exact(value) or self._of_call(value) or self._of_operator(value)
 
     def certain(self, value: Expr) -> Size | None:
         """Return the bound of a number, unless it may be negative."""
         found = self.of(value)
-        return found.size if found and not found.may_wrap else None
+        return found.size if found and found.depth == Size() else None
 
     def of(self, value: Expr) -> Bound | None:
         """Return the bound of a number, or None if only a run could tell."""
         if isinstance(value, tree.Local | tree.Length):
             return self._known.get(repr(value))
-        if size := _exact(value) or self._of_call(value):
-            return Bound(size)
+        size = self.size(value)
+        return Bound(size, self._depth(value)) if size else None
+
+    def _of_operator(self, value: Expr) -> Size | None:
         match value:
-            case tree.Binary(op="-", left=left, right=right):
-                return self._difference(left, right)
-            case tree.Binary(op="+" | "*" as op, left=left, right=right):
-                a, b = self.of(left), self.of(right)
-                if a and b and (op == "+" or not (a.may_wrap and b.may_wrap)):
-                    return Bound(a.size + b.size if op == "+" else a.size * b.size, a.may_wrap or b.may_wrap)
+            case tree.Literal():
+                return Size()
+            case tree.Unary(op="-", value=inner):
+                return self._depth(inner)
+            case tree.Binary(op="+" | "-" as op, left=left, right=right):
+                return _sum(self.size(left), self.size(right) if op == "+" else self._depth(right))
+            case tree.Binary(op="*", left=left, right=right) if Size() in map(self._depth, (left, right)):
+                return product(map(self.size, (left, right)))
+            case tree.Binary(op="//", left=left, right=right) if self._depth(right) == Size():
+                return _quotient(self.size(left), right)
+            case tree.Binary(op=">>", left=left):
+                return self.size(left)
             case tree.Choice(then=then, other=other):
-                return self._greatest((then, other))
+                return either(self.size(then), self.size(other))
             case tree.Call(name="max", arguments=arguments):
-                return self._greatest(arguments)
+                return reduce(either, map(self.size, arguments))
+            case tree.Call(name="min", arguments=arguments):
+                return smallest(map(self.size, arguments))
         return None
 
-    def _difference(self, left: Expr, right: Expr) -> Bound | None:
-        """Bound `left - right`, which is greater than `left` if `right` is negative."""
-        found, taken = self.of(left), self.of(right)
-        if isinstance(right, tree.Binary) and right.op == "-":
-            more = self.certain(right.right)
-            return Bound(found.size + more, may_wrap=True) if found and more else None
-        return Bound(found.size, may_wrap=True) if found and not (taken and taken.may_wrap) else None
+    def _depth(self, value: Expr) -> Size | None:
+        """Return how far below 0 the text of a number shows that it can be, or None if there is no bound."""
+        match value:
+            case tree.Literal(value=number):
+                return Size.of(max(-number, 0))
+            case tree.SignedOption() | tree.SignedField() | tree.Unary(op="~"):
+                return None
+            case tree.Local():
+                return found.depth if (found := self.of(value)) else self._depths.get(repr(value), Size())
+            case tree.Unary(value=inner):
+                return self.size(inner)
+            case tree.Binary(op="+" | "-" as op, left=left, right=right):
+                return _sum(self._depth(left), self._depth(right) if op == "+" else self.size(right))
+            case tree.Binary(op="%", right=right):
+                return self._depth(right)
+            case tree.Binary(op=op, left=left, right=right):
+                depths = self._depth(left), self._depth(right)
+                is_natural = Size() in depths if op == "&" else depths == (Size(), Size())
+                return Size() if is_natural else None
+            case tree.Choice(then=then, other=other):
+                return either(self._depth(then), self._depth(other))
+            case tree.Call(name="min" | "max" as name, arguments=arguments):
+                found_depths = [*map(self._depth, arguments)]
+                return reduce(either, found_depths) if name == "min" else smallest(found_depths)
+        return Size()
+
+    def passes(self, first: Expr, end: Expr) -> Size | None:
+        """Return a bound of how many numbers a range has."""
+        depth = self._depth(first)
+        return _sum(self.size(end), Size() if depth is None and _is_difference(first) else depth)
+
+    def counter(self, first: Expr, end: Expr) -> Bound | None:
+        """Return the bound of a range's numbers."""
+        size = self.size(end)
+        return Bound(size, self._depth(first)) if size else None
 
     def is_safe(self, value: Expr) -> bool:
         """Tell whether a constant keeps to its bound whatever the options are, so that it needs no check."""
         return is_constant(value) and self.certain(value) is not None
-
-    def _greatest(self, values: tuple[Expr, ...]) -> Bound | None:
-        bounds = [bound for value in values if (bound := self.of(value))]
-        if len(bounds) < len(values):
-            return None
-        return Bound(reduce(Size.__or__, (bound.size for bound in bounds)), any(bound.may_wrap for bound in bounds))
 
     def _of_call(self, value: Expr) -> Size | None:
         match value:
@@ -193,19 +241,22 @@ class Bounds:
                 return _factor("fact", _FACT_BOUNDS[name])
             case tree.Verb(name=name) if name in _VERB_BOUNDS:
                 return _factor("fact", _VERB_BOUNDS[name])
-            case tree.Option():  # The length of a `rounds` option.
+            case tree.Option(name=name) if name.startswith("len "):  # The length of a `rounds` option.
                 return Size.of(ROUNDS_MAX)
-            case tree.Call(name="min", arguments=arguments):
-                return smallest(map(self.certain, arguments))
             case tree.Call(name="below", arguments=(_, end)) | tree.Binary(op="%", right=end):
-                return self.certain(end)
+                return self.size(end)
             case tree.Call(name="mul_div", arguments=(a, b, divisor)):
                 return _quotient(product([self.certain(a), self.certain(b)]), divisor)
-            case tree.Binary(op="//", left=left, right=divisor):
-                return _quotient(self.certain(left), divisor)
-            case tree.Binary(op=">>", left=left):
-                return self.certain(left)
         return None
+
+
+def _is_difference(value: Expr) -> bool:
+    """Tell whether only a subtraction can make a number negative. Without a bound, it is taken to be 0 or more."""
+    return not any(
+        isinstance(part, tree.SignedOption | tree.SignedField | tree.Unary)
+        or (isinstance(part, tree.Literal) and part.value < 0)
+        for part in tree.inside(value)
+    )
 
 
 def _quotient(size: Size | None, divisor: Expr) -> Size | None:
@@ -216,8 +267,10 @@ def _quotient(size: Size | None, divisor: Expr) -> Size | None:
 def _exact(value: Expr) -> Size | None:
     """Return a number that is known before the run."""
     match value:
-        case tree.Literal(value=number):
+        case tree.Literal(value=number) if number >= 0:
             return Size.of(number)
+        case tree.SignedOption():
+            return None
         case tree.Fact(name=name) if name in _TYPICAL:
             return _factor("fact", name)
         case tree.Option(name=name) if not name.startswith("len "):

@@ -28,6 +28,7 @@ from gossamer.rules._irregular import Irregular
 from gossamer.rules._operations import BUILT, Bind, Operation, Store, Unpack, is_array, is_operation, needs_lowering
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._tree import Expr, Piece
+from gossamer.rules._whole.ranges import Ranges
 from gossamer.rules.errors import RulesError, RulesProblem
 
 _PASSES_MAX: Final = 40
@@ -44,7 +45,7 @@ def lower(read: ReadClass, irregular: Irregular | None = None) -> ReadClass:
     knowledge = Knowledge(irregular)
     assigning = Assigning(read.written, knowledge)
     if not (assigning.passes_arrays or any(map(needs_lowering, read.written))):
-        return read
+        return _with_ranges(read)
     liveness = {method.name: Liveness(method) for method in read.written}
     _refuse_unassigned(read, liveness)
     effects = Effects(read.written)
@@ -70,11 +71,17 @@ def lower(read: ReadClass, irregular: Irregular | None = None) -> ReadClass:
         if problems:
             raise RulesError(sorted(problems))
         if growing is None:
-            temporaries, pools = memory.place([method.name for method in read.written])
-            lowered = replace(read, methods=tuple(reversed(methods)), temporaries=temporaries, pools=pools)
+            read = _with_ranges(replace(read, methods=tuple(reversed(methods))))
+            temporaries, pools = memory.place([method.name for method in read.written], read.ranges)
+            lowered = replace(read, temporaries=temporaries, pools=pools)
             return replace(lowered, widths=_widths(read, knowledge), irregular=irregular)
     assert growing
     raise RulesError([growing])
+
+
+def _with_ranges(read: ReadClass) -> ReadClass:
+    ranges = Ranges(read.methods, read.entries, read.fields, read.tables)
+    return replace(read, ranges=ranges, fields=ranges.fields())
 
 
 def _refuse_unassigned(read: ReadClass, liveness: dict[str, Liveness]) -> None:
@@ -145,9 +152,9 @@ class _Method:
                 variables.targets = joined(after, variables.targets)
             case tree.For(name=name, first=first, end=end, body=body):
                 start, stop = self._head(piece, first, end)
-                if self._assignments[name] == 1 and (bound := code.bounds.certain(stop)):
-                    code.bounds.note(tree.Local("u32", name, at=NOWHERE), Bound(bound))
-                self._enter(piece, code.bounds.size(stop))
+                if self._assignments[name] == 1:
+                    code.bounds.note(tree.Local("u32", name, at=NOWHERE), code.bounds.counter(start, stop))
+                self._enter(piece, code.bounds.passes(start, stop))
                 code.emit(tree.For(name, start, stop, self._block(body), at=piece.at))
                 self._leave(piece)
             case tree.While():
@@ -260,7 +267,7 @@ class _Method:
     def _note_bound(self, piece: Piece) -> None:
         match piece:
             case tree.Assign(target=tree.Local(type="u32") as local, value=value) if self._assignments[local.name] == 1:
-                self._code.bounds.note(local, self._code.bounds.of(value))
+                self._code.bounds.note_value(local, value)
 
     # --- what could differ from numpy ---------------------------------------------------------------------------------
 

@@ -76,9 +76,10 @@ def part(frame: Frame, operation: Operation) -> Elements:
 
 def _position(code: Code, index: Expr, count: Expr, *, is_back: bool) -> Expr:
     if is_back:
-        back = subtract(count, index)
-        is_certain = isinstance(index, tree.Literal) and index != ZERO
-        index = code.pin(back if is_certain else numbers.choose(compare("==", index, ZERO), ZERO, back), "index")
+        index = (
+            replace(index, value=-index.value) if isinstance(index, tree.Literal) else code.exactly("-", ZERO, index)
+        )
+    index = code.pin(numbers.from_end(index, count), "index")
     if not (isinstance(index, tree.Literal) and isinstance(count, tree.Literal) and index.value < count.value):
         code.require_once(compare("<", index, count), "INDEX")
     return index
@@ -93,7 +94,7 @@ def _slice(code: Code, one: Part, given: list[Expr], array: Elements, axis: int)
     if one.has_end:
         bound = smallest([bound, code.bounds.certain(given[0])])
         end = code.pin(numbers.call("u32", "slice_end", given.pop(0), count), "end")
-    count = numbers.distance(first, end) if one.has_end else subtract(end, first)
+    count = numbers.gap(first, end) if one.has_end else subtract(end, first)
     if one.step > 1:
         count = numbers.binary("//", add(count, whole(one.step - 1)), whole(one.step))
     return first, _Axis(axis, whole(one.step), code.pin(count, "count"), bound)
@@ -103,7 +104,7 @@ def _extent(code: Code, first: Expr, end: Expr) -> Size | None:
     """Return a bound of the length of `a[first:end]`, if that is written `a[i : i + k]`."""
     is_stable = isinstance(first, tree.Local) or numbers.is_constant(first)
     if is_stable and isinstance(end, tree.Binary) and end.op == "+" and end.left == first:
-        return code.bounds.certain(end.right)
+        return code.bounds.size(end.right)
     return None
 
 
@@ -150,6 +151,8 @@ def reshape(frame: Frame, operation: Operation) -> Value:
     code, written, since = frame.code, operation.operands[0], len(frame.held)
     first, *others = frame.operands(operation.operands)
     view, given = frame.view(as_array(first), written.at), [code.pin(as_number(value), "count") for value in others]
+    for length in given:
+        code.require_length(length)
     if not view.is_contiguous:
         raise RefusedError(written.at, "has gaps, so numpy may or may not copy it", "write .copy() after it")
     shape = _shape(code, code.pin(_size_of(view), "count"), given, 0 if operation.name == "flat" else operation.detail)
@@ -216,9 +219,14 @@ def rows_of(frame: Frame, operation: Operation) -> tuple[Elements, Elements]:
         return array, _positions(frame, key, written.at)
     code.take(key.shape[0])
     key = frame.stored(key, written.at) if key.is_costly else key
+    rows = replace(
+        rearranged(key, key.shape, key.bounds, lambda index: index),
+        compute=lambda index: numbers.from_end(key.get(index), array.shape[0]),
+        capacity=key.capacity,
+    )
     with code.each(key.shape) as index:
-        code.require(compare("<", key.get(index), array.shape[0]), "INDEX")
-    return array, key
+        code.require(compare("<", rows.get(index), array.shape[0]), "INDEX")
+    return array, rows
 
 
 def gather(frame: Frame, operation: Operation) -> Value:

@@ -27,6 +27,7 @@ from gossamer.rules._layout import (
     uses,
 )
 from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._whole.widths import with_widths
 from gossamer.rules.declare import TYPE_NAMES, Declared
 
 
@@ -75,7 +76,8 @@ class ClassWriter:
         functions: list[str] = []
         used = {("kept", name) for name in by_peers(self._read)}
         used |= {("kept", name) for name, item in arrays(self._read, "kept").items() if item.value}
-        for method in self._read.methods:
+        assert self._read.ranges
+        for method in with_widths(self._read.methods, self._read.ranges):
             source = self._read.sources[method.name]
             written = self._writes.of(method.name)
             own = None if self._read.methods is self._read.written else self._read.temporaries
@@ -174,6 +176,7 @@ _HEAD: Final = (
     "",
     '#pragma GCC diagnostic ignored "-Wtautological-compare"',
     '#pragma GCC diagnostic ignored "-Wtype-limits"',
+    '#pragma GCC diagnostic ignored "-Wsign-compare"',  # gcc takes -1 - x for the complement of a narrower x.
     "",
 )
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment, docstring, quoted, remarks, without_comments
-from gossamer.rules._c.literals import C_TYPES, ZEROS, accessor, declaration, folded, literal, text
+from gossamer.rules._c.literals import C_TYPES, ELEMENT_TYPES, ZEROS, accessor, declaration, folded, literal, text
 from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
 from gossamer.rules._table import CHANGING, COSTLY, FUNCTIONS, PACKS
 from gossamer.rules._tree import Expr, Piece
@@ -18,7 +18,8 @@ from gossamer.rules.errors import Source
 ATOM, _UNARY, _TIMES, _PLUS, _COMPARE, _LOGIC, _CHOICE = 9, 8, 7, 6, 5, 4, 3
 _FUNCTIONS: Final = {"//": "gs_rules_div", "%": "gs_rules_mod", "<<": "gs_rules_left", ">>": "gs_rules_right"}
 _ORDER: Final = {("min", "u32"): "gs_rules_min", ("max", "u32"): "gs_rules_max",
-                 ("min", "f32"): "gs_rules_fmin", ("max", "f32"): "gs_rules_fmax"}  # fmt: skip
+                 ("min", "f32"): "gs_rules_fmin", ("max", "f32"): "gs_rules_fmax",
+                 ("min", "i64"): "gs_rules_whole_min", ("max", "i64"): "gs_rules_whole_max"}  # fmt: skip
 _MEMBERS: Final = {"node": "id"}  # facts that gs_rules_node_t has under another name
 
 
@@ -57,6 +58,7 @@ class Function:
         self._ends = 0
         self._used = _used(method)
         self._types = {piece.name: piece.type for piece in tree.inside(method) if isinstance(piece, tree.Local)}
+        self._types |= {piece.name: piece.first.type for piece in tree.inside(method) if isinstance(piece, tree.For)}
 
     def text(self, entry: bool, node: str = "gs_rules_node_t", *, is_exported: bool = False) -> str:
         """Return the function, which takes a node of that type; an entry begins with its budget of steps."""
@@ -97,7 +99,7 @@ class Function:
         if not kind.endswith("[]"):
             return f"{C_TYPES[kind]} {self._local(name)}"
         const = "" if ("argument", name) in self._written else "const "
-        return f"{const}{C_TYPES[kind[:-2]]} *{self._local(name)}, uint32_t {self._length(name)}"
+        return f"{const}{ELEMENT_TYPES[kind[:-2]]} *{self._local(name)}, uint32_t {self._length(name)}"
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
@@ -115,7 +117,7 @@ class Function:
                 case tree.Assign(target=tree.Local(name=name), value=value) if name in declared:
                     first = "" if name in mentioned([value]) else name
             for name in sorted(declared - {first}):
-                kind = self._types.get(name, "u32")  # else it is only counted by a loop
+                kind = self._types[name]
                 self._put(depth, f"{C_TYPES[kind]} {self._local(name)} = {ZEROS[kind]};")
                 self._ignore(name, depth)
             self._statement(piece, depth, bool(first))
@@ -130,7 +132,7 @@ class Function:
             case tree.Assign(target=target, value=value):
                 self._assign(target, value, depth, declare)
             case tree.Do(call=call):
-                self._put(depth, f"{'' if call.type == 'none' else '(void)'}{self._value(call)};")
+                self._put(depth, f"{'' if call.type == 'none' else '(void)'}{self._value(call, _UNARY)};")
             case tree.If():
                 self._if(piece, depth, "if")
             case tree.While(test=test, body=body):
@@ -155,7 +157,7 @@ class Function:
                 self._leave(depth)
             case tree.Point(name=name, array=array):
                 pointer = self._pointer(name, array.type)
-                self._put(depth, f"{pointer} = ({C_TYPES[array.type[:-2]]} *)(uintptr_t){self._array(array)};")
+                self._put(depth, f"{pointer} = ({ELEMENT_TYPES[array.type[:-2]]} *)(uintptr_t){self._array(array)};")
             case tree.Sort():
                 self._sort(piece, depth)
 
@@ -164,7 +166,18 @@ class Function:
         arguments = ", ".join(map(self._value, (piece.array, piece.stride, *keys, piece.array.length)))
         has_floats = "true" if (piece.keys or piece.array).type == "f32[]" else "false"
         self._quote(piece, depth)
+        if piece.storage != ("u32", "u32"):
+            kinds = [piece.storage[0], "f32" if has_floats == "true" else piece.storage[1]]
+            sides = (piece.array, piece.stride), keys or (piece.array, piece.stride)
+            lines = [self._line(*side, kind) for side, kind in zip(sides, kinds, strict=True)]
+            given = ", ".join([*lines, self._value(piece.array.length), "true" if keys else "false"])
+            self._put(depth, f"gs_rules_sort_whole({given});")
+            return
         self._put(depth, f"gs_rules_{'argsort' if keys else 'sort'}({arguments}, {has_floats});")
+
+    def _line(self, array: Expr, stride: Expr, kind: str) -> str:
+        members = f"(void *)(uintptr_t){self._value(array)}, {self._value(stride)}, GS_RULES_{kind.upper()}"
+        return f"(gs_rules_line_t){{{members}}}"
 
     def _quote(self, piece: Piece, depth: int) -> None:
         """Write the author's line above a loop that it became."""
@@ -197,6 +210,7 @@ class Function:
         changed = assigned(piece.body)
         first, end = (self._fixed(side, changed, depth) for side in (piece.first, piece.end))
         count = end if first == "0u" else f"{end} > {first} ? {end} - {first} : 0"
+        count = f"gs_rules_distance({first}, {end})" if piece.first.type == "i64" else count
         is_lowered = isinstance(piece, tree.Each) or not isinstance(piece.at, ast.For)
         if not isinstance(piece, tree.Each):
             self._take(count, piece, depth)
@@ -206,7 +220,7 @@ class Function:
         name = self._local(piece.name)
         direct = piece.name in self._loops
         counter = name if direct else self._names.take(f"counter {id(piece)}", f"{name}_next")
-        self._put(depth, f"for (uint32_t {counter} = {first}; {counter} < {end}; ++{counter}) {{")
+        self._put(depth, f"for ({C_TYPES[piece.first.type]} {counter} = {first}; {counter} < {end}; ++{counter}) {{")
         if not direct:
             self._put(depth + 1, f"{name} = {counter};")
         outer = self._below.pop(piece.name, None)
@@ -228,7 +242,7 @@ class Function:
             return self._value(side)
         self._ends += 1
         name = self._names.take(f"end {self._ends}", f"end{self._ends}")
-        self._put(depth, f"const uint32_t {name} = {self._value(side)};")
+        self._put(depth, f"const {C_TYPES[side.type]} {name} = {self._value(side)};")
         return name
 
     def _assign(self, target: Expr, value: Expr, depth: int, declare: bool) -> None:
@@ -257,7 +271,7 @@ class Function:
         place = self._value(target, store=True)
         match value:
             case tree.Binary(op=op, left=left, right=right) if (
-                left == target and not cut and not settle and (op in "+*" or (op == "-" and value.type == "u32"))
+                left == target and not cut and not settle and (op in "+*" or (op == "-" and value.type != "f32"))
             ):
                 self._put(depth, f"{place} {op}= {self._value(right)};")
                 return
@@ -314,7 +328,7 @@ class Function:
                 base, position = self._array(array), self._index(value, index)
                 if self._has_views and array.home == "argument" and position.startswith("gs_rules_at("):
                     # After a fault the index is 0, and an empty slice has no such element.
-                    base = f"({self._value(array.length)} ? {base} : ({C_TYPES[array.type[:-2]]}[1]){{0}})"
+                    base = f"({self._value(array.length)} ? {base} : ({ELEMENT_TYPES[array.type[:-2]]}[1]){{0}})"
                 place = f"{base}[{position}]"
                 widen = array.type == "u16[]" and not store
                 return (f"(uint32_t){place}", _UNARY) if widen else (place, ATOM)
@@ -335,6 +349,11 @@ class Function:
                 return f"gs_rules_u32({self._value(inner)})", ATOM
             case tree.Convert(type=kind, value=inner):
                 return f"({C_TYPES[kind]}){self._value(inner, _UNARY)}", _UNARY
+            case tree.After(before=before, value=inner):
+                steps = [f"{self._value(one.target)} = {self._value(one.value)}" for one in before]
+                return f"({', '.join([*steps, self._value(inner)])})", ATOM
+            case tree.Checked(name=name, arguments=arguments):
+                return f"gs_rules_{name}({', '.join(['node', *self._passed(arguments), self._where(value)])})", ATOM
             case tree.Call(name=name, arguments=arguments):
                 return self._call(value, name, arguments), ATOM
             case tree.Helper(name=name, arguments=arguments):
@@ -421,11 +440,11 @@ class Function:
 
     def _pointer(self, name: str, kind: str) -> str:
         found = self._names.take(f"pointer {name}", name)
-        self._ahead.setdefault(found, f"{C_TYPES[kind[:-2]]} *{found} = NULL;\n    (void){found};")
+        self._ahead.setdefault(found, f"{ELEMENT_TYPES[kind[:-2]]} *{found} = NULL;\n    (void){found};")
         return found
 
     def _array(self, array: tree.Array) -> str:
-        name, kind = array.name, C_TYPES[array.type[:-2]]
+        name, kind = array.name, ELEMENT_TYPES[array.type[:-2]]
         if isinstance(array, tree.Window):
             base, is_first = self._array(array.base), isinstance(array.offset, tree.Literal) and not array.offset.value
             return base if is_first else f"({base} + {self._value(array.offset, _TIMES)})"

@@ -14,8 +14,12 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._c.names import safe
 from gossamer.rules._tree import Expr
 
-C_TYPES: Final = {"u16": "uint16_t", "u32": "uint32_t", "f32": "float", "bool": "bool", "none": "void"}
-ZEROS: Final = {"u32": "0u", "f32": "0.0f", "bool": "false"}
+C_TYPES: Final = {
+    "u16": "uint16_t", "u32": "uint32_t", "i64": "int64_t", "f32": "float", "bool": "bool", "none": "void",
+    "i32": "uint32_t",  # A signed word is stored as its bits, so that all words have one type.
+}  # fmt: skip
+ELEMENT_TYPES: Final = C_TYPES | {"i64": "gs_rules_whole_t"}
+ZEROS: Final = {"u32": "0u", "i64": "0", "f32": "0.0f", "bool": "false"}
 
 _OPERATORS: Final[dict[str, Callable[[Any, Any], Any]]] = {
     "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "//": operator.floordiv,
@@ -37,7 +41,7 @@ def folded(value: Expr) -> Expr:
         case tree.Binary(type=kind, op=op, left=left, right=right):
             a, b = folded(left), folded(right)
             if isinstance(a, tree.Literal) and isinstance(b, tree.Literal):
-                number = np.float32 if kind == "f32" else np.uint32
+                number = {"f32": np.float32, "i64": np.int64}.get(kind, np.uint32)
                 with np.errstate(all="ignore"):
                     result = _OPERATORS[op](number(a.value), number(b.value))
                 return tree.Literal(kind, result.item(), at=value.at)
@@ -55,8 +59,10 @@ def literal(value: tree.Literal) -> str:
     number = value.value
     if value.type == "bool":
         return "true" if number else "false"
-    if value.type == "u32":
-        return f"{number}u"
+    if value.type in ("u32", "i32"):
+        return f"{number % 2**32}u"
+    if value.type == "i64":
+        return f"INT64_C({number})" if number > -(2**63) else "INT64_MIN"
     if math.isfinite(number):
         return f"{np.float32(number)!s}f"
     return f"gs_float_of(0x{np.float32(number).view(np.uint32) if number == number else 0x7FC00000:08x}u)"

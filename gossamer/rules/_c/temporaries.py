@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment
-from gossamer.rules._c.literals import C_TYPES, accessor, literal
+from gossamer.rules._c.literals import ELEMENT_TYPES, accessor, literal
 from gossamer.rules._layout import WIDTHS
 from gossamer.rules._reading.classes import ReadClass
 
@@ -17,7 +17,7 @@ SizeWriter = Callable[[tree.Expr], str]
 def pool_bytes(read: ReadClass, size: SizeWriter) -> dict[str, str]:
     """Return the bytes of the temporaries of each type. They follow the class's scratch arrays in this order."""
     return {
-        element: f"{size(count)} * 4u" if WIDTHS[element] == 4 else f"({size(count)} + 3u) / 4u * 4u"
+        element: f"{size(count)} * {WIDTHS[element]}u" if element != "bool" else f"({size(count)} + 3u) / 4u * 4u"
         for element, count in read.pools.items()
     }
 
@@ -29,7 +29,7 @@ def temporaries(
     pools = pool_bytes(read, size)
     for name, one in read.temporaries.items():
         if ("temporary", name) in used:
-            kind, before = C_TYPES[one.element], list(pools.values())[: list(pools).index(one.element)]
+            kind, before = ELEMENT_TYPES[one.element], list(pools.values())[: list(pools).index(one.element)]
             pool = f"({kind} *)(void *)((uint8_t *)node->scratch + {' + '.join([*ahead, *before]) or '0u'})"
             yield (
                 f"{comment(f'{one.file}:{one.line}: {one.text}')}"
@@ -42,10 +42,12 @@ def tables(read: ReadClass, prefix: str, used: set[tuple[str, str]]) -> Iterator
     """Yield the tables that are used. They are constant, so a board keeps them in flash."""
     for name, values in read.tables.items():
         if ("table", name) in used:
-            element = {"f": "f32", "u": "u32", "b": "bool"}[values.dtype.kind]
+            assert read.ranges
+            element = {"f": "f32", "b": "bool"}.get(values.dtype.kind) or read.ranges.storage(("table", name))
             texts = ", ".join(_initializer(element, value) for value in values.ravel().tolist())
             lines = textwrap.fill(texts, 120, initial_indent="    ", subsequent_indent="    ", break_on_hyphens=False)
-            yield f"static const {C_TYPES[element]} {accessor(prefix, 'table', name)}[{values.size}] = {{\n{lines}}};\n"
+            declared = f"{ELEMENT_TYPES[element]} {accessor(prefix, 'table', name)}[{values.size}]"
+            yield f"static const {declared} = {{\n{lines}}};\n"
 
 
 def _initializer(element: str, value: float) -> str:

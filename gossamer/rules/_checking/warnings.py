@@ -19,7 +19,6 @@ def warnings_of(read: ReadClass) -> list[RulesProblem]:
         _uncalled,
         _weights_beside_merge,
         _parts_for_numbers,
-        _wrapped,
         _success_after_validate,
         _mixed_keys,
     )
@@ -67,23 +66,6 @@ def _parts_for_numbers(read: ReadClass) -> Iterator[RulesProblem]:
             if number.value == 0 if isinstance(number, tree.Literal) else repr(number) in indices - returned:
                 what = "`send` takes the number that a pack method returned, not a part's index, and 0 sends nothing"
                 yield read.sources[method.name].problem(number.at, what, "write send(place) after packing")
-
-
-def _wrapped(read: ReadClass) -> Iterator[RulesProblem]:
-    """Yield each `max(0, a - b)` of whole numbers, whose difference wraps around before `max` sees it."""
-    for method in read.written:
-        for piece in tree.inside(method):
-            if isinstance(piece, tree.Call) and (piece.name, piece.type) == ("max", "u32"):
-                has_limit = any(isinstance(one, tree.Literal) for one in piece.arguments)
-                if has_limit and any(map(_is_open_difference, piece.arguments)):
-                    what = "a difference of whole numbers wraps around below 0, so `max` does not limit it"
-                    yield read.sources[method.name].problem(piece.at, what, "write max(a, b + c) - b for max(c, a - b)")
-
-
-def _is_open_difference(value: tree.Expr) -> bool:
-    if not isinstance(value, tree.Binary) or value.op != "-":
-        return False
-    return not any(isinstance(part, tree.Call) and part.name in ("min", "max") for part in tree.inside(value))
 
 
 def _success_after_validate(read: ReadClass) -> Iterator[RulesProblem]:

@@ -112,7 +112,7 @@ class Runner:
         core = self._access.core
         for name in names:
             one = self._declared.fields[name]
-            is_whole = one.type is int or one.type in (np.uint16, np.uint32)
+            is_whole = one.type in (np.uint16, np.uint32, np.int32)
             if one.size is None:
                 vars(self._draft)[name] = int(one.value) if is_whole else one.type(one.value)
                 continue
@@ -127,7 +127,7 @@ class Runner:
 
 def metric_type(declared: Declared) -> Any:
     """Return the type in which a node reports a metric."""
-    return np.uint32 if declared.type in (np.uint32, bool) else np.float32
+    return {np.uint32: np.uint32, bool: np.uint32, np.int32: np.int32}.get(declared.type, np.float32)
 
 
 def _names_peers(declared: Declared) -> bool:

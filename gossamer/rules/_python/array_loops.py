@@ -20,6 +20,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.rules._python.whole import running_sums, wide
+from gossamer.rules.errors import RulesFaultError
 from gossamer.spec import fmath
 
 Lanes = NDArray[np.intp]
@@ -31,15 +33,7 @@ _OPERATORS: Final[dict[type, Callable[..., Any]]] = {
     ast.Sub: operator.sub,
     ast.Mult: operator.mul,
     ast.Div: operator.truediv,
-    ast.FloorDiv: operator.floordiv,
-    ast.Mod: operator.mod,
-    ast.BitAnd: operator.and_,
-    ast.BitOr: operator.or_,
-    ast.BitXor: operator.xor,
-    ast.LShift: operator.lshift,
-    ast.RShift: operator.rshift,
     ast.USub: operator.neg,
-    ast.Invert: operator.invert,
     ast.Not: np.logical_not,
     ast.Lt: operator.lt,
     ast.LtE: operator.le,
@@ -108,7 +102,9 @@ class ArrayLoop:
         singles = _within(loop, ast.Name | ast.Attribute)
         uses = Counter(map(ast.unparse, singles))
         added = (piece.target for piece in _within(loop, ast.AugAssign) if type(piece.op) in _SUMS)
-        sums = frozenset(name for name in map(ast.unparse, added) if uses[name] == 1) - {ast.unparse(loop.target)}
+        counted = {name for piece in _within(loop, ast.Assign) if (name := _counted(piece)) and uses[name] == 2}
+        sums = frozenset(counted.union(name for name in map(ast.unparse, added) if uses[name] == 1))
+        sums -= {ast.unparse(loop.target)}
         fields = {ast.unparse(piece) for piece in singles if isinstance(piece, ast.Attribute) and _is_stored(piece)}
         return cls(loop, scope, sums) if fields <= sums else None
 
@@ -121,7 +117,7 @@ class ArrayLoop:
         try:
             run.block(self.body, np.arange(len(numbers)))
             run.check_independence()
-        except (_DependentError, IndexError, NameError):
+        except (_DependentError, IndexError, NameError, RulesFaultError):
             run.undo()
             self._hopeless = True
             return None
@@ -133,7 +129,7 @@ class _Run:
 
     def __init__(self, loop: ArrayLoop, numbers: range, variables: Mapping[str, Any]) -> None:
         self._loop, self._variables, self._count = loop, variables, len(numbers)
-        self._counts = np.arange(numbers.start, numbers.stop, dtype=np.uint32)
+        self._counts = np.arange(numbers.start, numbers.stop, dtype=np.int64)
         # By name: each lane's value, and which lanes have set it.
         self._locals = {loop.counter: (self._counts, np.ones(self._count, bool))}
         self._accesses: list[tuple[NDArray[Any], Any, Lanes, bool]] = []  # array, index, lanes, whether a write
@@ -153,6 +149,9 @@ class _Run:
                     self._sums.append((target, _SUMS[type(op)].accumulate(terms, dtype=terms.dtype)[-1]))
                 case ast.AugAssign(target=target, op=op, value=value):
                     self._assign(target, self._each(ast.BinOp(target, op, value), lanes), lanes)
+                case ast.Assign(targets=[target], value=ast.Call(args=[_, value])) if self._is_sum(target):
+                    terms = np.concatenate([[self._shared(target)], wide(self._each(value, lanes))])
+                    self._sums.append((target, running_sums(terms)[-1]))
                 case ast.Assign(targets=[target], value=value):
                     self._assign(target, self._each(value, lanes), lanes)
 
@@ -162,7 +161,7 @@ class _Run:
             if any(array is not written and np.may_share_memory(array, written) for array, *_ in self._accesses):
                 raise _DependentError
             accesses = [access[1:] for access in self._accesses if access[0] is written]
-            if all(index is self._counts for index, _, _ in accesses):
+            if self._counts[0] >= 0 and all(index is self._counts for index, _, _ in accesses):
                 continue
             writer = np.full(len(written), -1)
             for index, lanes, writes in accesses:
@@ -197,7 +196,7 @@ class _Run:
             array[index] = values
             return
         assert isinstance(target, ast.Name)
-        before = self._locals.get(target.id) or (np.zeros(self._count, values.dtype), np.zeros(self._count, bool))
+        before = self._locals.get(target.id) or (np.zeros(self._count, wide(values).dtype), np.zeros(self._count, bool))
         after, is_set = (array.copy() for array in before)  # an earlier access may hold the old values as its index
         after[lanes], is_set[lanes] = values, True
         self._locals[target.id] = after, is_set
@@ -248,7 +247,7 @@ class _Run:
         if holds.all() or not holds.any():
             return self._value(then if holds[0] else other, lanes)
         chosen = self._each(then, lanes[holds])
-        values = np.empty(len(lanes), chosen.dtype)
+        values = np.empty(len(lanes), wide(chosen).dtype)
         values[holds], values[~holds] = chosen, self._value(other, lanes[~holds])
         return values
 
@@ -257,7 +256,7 @@ class _Run:
         if name == "#len":
             return plain(self._shared(arguments[0]))
         values = [self._value(argument, lanes) for argument in arguments]
-        if not any(map(np.ndim, values)):
+        if name.startswith("#whole") or not any(map(np.ndim, values)):
             return plain(*values)
         if name in _FUNCTIONS:
             return _FUNCTIONS[name](*values)
@@ -272,6 +271,14 @@ class _Run:
             if piece.id in names:
                 return names[piece.id]
         raise NameError(piece.id)
+
+
+def _counted(piece: ast.Assign) -> str | None:
+    """Return the variable of `count += x` with whole numbers."""
+    match piece:
+        case ast.Assign(targets=[ast.Name(id=name)], value=ast.Call(ast.Name(id="#whole +"), [ast.Name(id=read), _])):
+            return name if name == read else None
+    return None
 
 
 def _within(loop: ast.For, kind: Any) -> list[Any]:

@@ -32,8 +32,6 @@ def _by_squaring(base: Any, exponent: Any) -> Any:
 
 
 def _power(x: Any, y: Any) -> Any:
-    if x.dtype == np.uint32:
-        return _by_squaring(x, y)
     size, is_whole = np.abs(y), np.floor(y) == y
     is_small = is_whole & (size <= _BY_SQUARING_MAX)
     exact = _by_squaring(x, to_whole(np.where(is_small, size, np.float32(0))))
@@ -80,28 +78,30 @@ def _arccos(x: Any) -> Any:
     return where(is_small, _PI / 2 - angle, np.where(x < 0, _PI - 2 * angle, 2 * angle))
 
 
-def signed(number: Any) -> int:
-    """Return a whole number that may have wrapped around as Python's."""
-    return int(number) - 2**32 * bool(number >= 2**31)
+def _position(i: Any, j: Any, rows: Any, columns: Any) -> Any:
+    """Return where an element lies in a matrix, or a position that no array has."""
+    i, j = (
+        where(index < 0, index + np.int64(count), index).astype(np.int64) for index, count in ((i, rows), (j, columns))
+    )
+    return where((i >= 0) & (i < rows) & (j >= 0) & (j < columns), i * columns + j, np.int64(2**32 - 1))
 
 
+# Those that give whole numbers are in `whole.py`, if they can overflow.
 ELEMENTWISE: Final[dict[str, Callable[..., Any]]] = {
-    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "//": operator.floordiv,
-    "%": operator.mod, "&": operator.and_, "|": operator.or_, "^": operator.xor, "<<": operator.lshift,
-    ">>": operator.rshift, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
-    "==": operator.eq, "!=": operator.ne, "negative": operator.neg, "~": operator.invert,
+    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv,
+    "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
+    "==": operator.eq, "!=": operator.ne, "negative": operator.neg,
     "not": np.logical_not, "and": np.logical_and, "or": np.logical_or,
     "abs": np.abs, "sqrt": fmath.sqrt, "exp": fmath.exp, "log": fmath.log, "finite": np.isfinite, "isnan": np.isnan,
     "floor": np.floor, "ceil": np.ceil, "rint": np.rint, "power": _power, "whole": to_whole, "where": where,
     "fill": lambda value, array, mask: where(mask, value, array),
-    "copy": lambda x: np.array(x, np.uint32 if x.dtype == np.uint16 else None)[()],
+    "copy": lambda x: np.array(x, np.int64 if x.dtype.kind in "iu" else None)[()],
     "float": lambda x: np.asarray(x).astype(np.float32)[()],
     "log2": _log2, "log1p": _log1p, "tanh": fmath.tanh, "cos": lambda x: _wave(x, 1),
     "sin": lambda x: where(np.signbit(x), -_wave(x, 0), _wave(x, 0)),
-    "position": lambda i, j, rows, columns: where((i < rows) & (j < columns), i * columns + j, ~np.uint32(0)),
+    "position": _position,
     "arccos": _arccos, "square": lambda x: x * x,
     "sign": lambda x: where(x == 0, np.float32(0), np.sign(x)),
     "minimum": lambda a, b: where((b < a) | (b != b), b, a),
     "maximum": lambda a, b: where((b > a) | (b != b), b, a),
-    "magnitude": lambda x: np.uint32(abs(signed(x))),
 }  # fmt: skip

@@ -14,12 +14,13 @@ from typing import Any, Final
 import numpy as np
 
 from gossamer.rules import functions
+from gossamer.rules._python import whole
 from gossamer.rules._python.array_loops import ArrayLoop
 from gossamer.rules._python.translation import Translator
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.typer import Rewrites, python_name
 from gossamer.rules._table import FUNCTIONS
-from gossamer.rules.author import Rules, steps_of_range, take_steps
+from gossamer.rules.author import Rules, take_steps
 from gossamer.rules.errors import RulesFaultError
 
 
@@ -40,13 +41,14 @@ def _show(rules: Rules, call_print: Callable[[], None]) -> None:
 # No author can write the names with #.
 _SCOPE: Final[dict[str, Any]] = {
     **{f"#{name}": function.python for name, function in FUNCTIONS.items()},
+    **{f"#whole {name}": function for name, function in whole.OPERATIONS.items()},
     "#u32": functions.to_u32,
     "#f32": np.float32,
     "#wide": np.uint32,
     "#min": min,
     "#max": max,
     "#len": lambda array: np.uint32(len(array)),
-    "#range": steps_of_range,
+    "#range": whole.numbers,
     "#step": take_steps,
     "#locals": locals,
     "#breakpoint": breakpoint,
@@ -54,7 +56,7 @@ _SCOPE: Final[dict[str, Any]] = {
     "#show": _show,
 }
 _UNCOUNTED: Final[dict[str, Any]] = {
-    "#range": lambda rules, *ends: np.arange(*map(int, ends), dtype=np.uint32),
+    "#range": lambda rules, *ends: np.arange(*map(int, ends), dtype=np.int64),
     "#step": None,
 }
 
@@ -133,7 +135,7 @@ class _Typed(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def visit_For(self, node: ast.For) -> list[ast.stmt]:
-        """Count in whole numbers of 32 bits, also through an array."""
+        """Count in whole numbers, also through an array."""
         if (head := self._rewrites.loops.get(id(node))) is None:
             assert isinstance(node.iter, ast.Call)
             self.generic_visit(node)

@@ -62,10 +62,10 @@ def shown(rows: Array) -> Array:
 # --- stretching axes --------------------------------------------------------------------------------------------------
 
 
-def each(stretches: Sequence[Sequence[int]], name: str, axes: Sequence[Axes], *operands: Any) -> Any:
-    """Apply one of ELEMENTWISE. `stretches` has the axes of each operand that are broadcast if their length is 1."""
+def each(stretches: Sequence[Sequence[int]], function: Any, axes: Sequence[Axes], *operands: Any) -> Any:
+    """Apply a function of elements. `stretches` has each operand's axes that are broadcast if their length is 1."""
     units = [_units(*triple) for triple in zip(stretches, axes, operands, strict=True)]
-    return operations.each(name, units, *operands)
+    return operations.each(function, units, *operands)
 
 
 def store(stretches: Sequence[int], rules: Rules, axes: Axes, value: Array, target: Array) -> None:

@@ -3,39 +3,40 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.rules._bindings import assign
-from gossamer.rules._python.elements import ELEMENTWISE, signed, where
+from gossamer.rules._limits import ELEMENTS_MAX
+from gossamer.rules._python.elements import ELEMENTWISE, where
+from gossamer.rules._python.whole import fitted, running_sums, wide
 from gossamer.rules.author import Rules, take_steps
 from gossamer.rules.errors import RulesFaultError
 
 Axes = tuple[bool, ...]
 Array = NDArray[Any]
 
-DTYPES: Final = {"f32": np.float32, "u32": np.uint32, "u16": np.uint16, "bool": np.bool_}
-_NEGATIVE: Final = 2**31
-_SIZE_MAX: Final = 2**28  # Numpy stores what C computes on the fly, but a greater array takes too many steps anyway.
+DTYPES: Final = {"f32": np.float32, "u32": np.int64, "u16": np.int64, "bool": np.bool_}
+_LENGTH_END: Final = 2**31
 _TWO, _NAN = np.float32(2), np.float32(np.nan)
 
 
-def each(name: str, axes: Sequence[Axes], *operands: Any) -> Any:
-    """Apply one of ELEMENTWISE. Only the axes that are marked are broadcast."""
+def each(function: Callable[..., Any], axes: Sequence[Axes], *operands: Any) -> Any:
+    """Apply a function of elements. Only the axes that are marked are broadcast."""
     lengths: dict[int, int] = {}
     for operand, units in zip(operands, axes, strict=True):
         for axis in range(-len(units), 0):
             if not units[axis] and lengths.setdefault(axis, operand.shape[axis]) != operand.shape[axis]:
                 raise RulesFaultError("SHAPE")
     _limit(*lengths.values())
-    return ELEMENTWISE[name](*operands)
+    return function(*operands)
 
 
 def _limit(*lengths: int) -> None:
-    if math.prod(lengths) > _SIZE_MAX:
+    if math.prod(lengths) > ELEMENTS_MAX:
         raise RulesFaultError("STEPS")
 
 
@@ -44,7 +45,7 @@ def _limit(*lengths: int) -> None:
 
 def slice_end(number: Any) -> int:
     """Return one end of a slice, which may be negative."""
-    return signed(number)
+    return int(number)
 
 
 def back(number: Any) -> int:
@@ -52,25 +53,8 @@ def back(number: Any) -> int:
     return -int(number)
 
 
-def checked_float(number: Any) -> np.float32:
-    """Convert a whole number that must not have wrapped around."""
-    return np.float32(_natural(number))
-
-
-def checked_whole(number: Any) -> np.uint32:
-    """Return a whole number that must not have wrapped around."""
-    return np.uint32(_natural(number))
-
-
-def to_int(x: Any) -> np.uint32:
-    """Convert as `int` does, if the result is a u32."""
-    if not -1 < float(x) < 2**32:
-        raise RulesFaultError("RANGE")
-    return np.uint32(int(x))
-
-
 def _natural(number: Any) -> int:
-    if number >= _NEGATIVE:
+    if not 0 <= number < _LENGTH_END:
         raise RulesFaultError("RANGE")
     return int(number)
 
@@ -99,18 +83,18 @@ def full(*lengths_and_value: Any) -> Array:
     """Return an array with one value throughout."""
     *lengths, value = lengths_and_value
     _limit(*(shape := [_natural(number) for number in lengths]))
-    return np.full(shape, value)
+    return np.full(shape, wide(np.asarray(value)))
 
 
 def arange(first: Any, end: Any) -> Array:
     """Return successive whole numbers."""
-    _limit(len(range(_natural(first), _natural(end))))
-    return np.arange(int(first), int(end), dtype=np.uint32)
+    _limit(count := _natural(max(int(end) - int(first), 0)))
+    return np.arange(count, dtype=np.int64) + np.int64(first)
 
 
 def reshape(unknown: int | None, array: Array, *lengths: Any) -> Array:
     """Give an array another shape, in which the length at the position `unknown` follows from the others."""
-    shape = [int(number) for number in lengths]
+    shape = [_natural(number) for number in lengths]
     if unknown is not None and 0 not in shape:
         shape.insert(unknown, array.size // math.prod(shape))
     if math.prod(shape) != array.size or (unknown is not None and len(shape) == len(lengths)):
@@ -121,7 +105,7 @@ def reshape(unknown: int | None, array: Array, *lengths: Any) -> Array:
 def stored(rules: Rules, array: Array) -> Array:
     """Return an array in memory of its own."""
     take_steps(rules, array.size)
-    return np.array(array, order="C")
+    return np.array(wide(array), order="C")
 
 
 def joined(rules: Rules, element: str, width: Any, parts: Sequence[Array]) -> Array:
@@ -144,13 +128,13 @@ def appended(rules: Rules, items: Array, item: Any) -> Array:
     if len(items) and item.shape != items.shape[1:]:
         raise RulesFaultError("SHAPE")
     take_steps(rules, item.size)
-    return np.array([*items, item], items.dtype)
+    return np.array([*items, item], wide(items).dtype)
 
 
 def nonzero(rules: Rules, mask: Array) -> Array:
     """Return the indices at which a mask is true."""
     take_steps(rules, len(mask))
-    return np.flatnonzero(mask).astype(np.uint32)
+    return np.flatnonzero(mask).astype(np.int64)
 
 
 def _rows(rules: Rules, array: Array, key: Array) -> Array:
@@ -159,7 +143,7 @@ def _rows(rules: Rules, array: Array, key: Array) -> Array:
             raise RulesFaultError("SHAPE")
         return nonzero(rules, key)
     take_steps(rules, len(key))
-    if (key >= len(array)).any():
+    if ((key >= len(array)) | (wide(key) < -len(array))).any():
         raise RulesFaultError("INDEX")
     return key.copy()
 
@@ -181,21 +165,33 @@ def _check_store(rules: Rules, value: Any, axes: Axes, shape: tuple[int, ...]) -
 def store(rules: Rules, axes: Axes, value: Any, target: Array) -> None:
     """Do `target[...] = value`."""
     _check_store(rules, value, axes, target.shape)
+    value = fitted(value, target) if target.size else target
     # Before it assigns, numpy looks for overlap only in the first axis.
     target[...] = value.copy() if axes and np.may_share_memory(value, target) else value
 
 
 def rebind(rules: Rules, axes: Axes, value: Any, name: str) -> None:
     """Do `self.name = value`."""
-    _check_store(rules, value, axes, getattr(rules, name).shape)
-    assign(rules, name, value)
+    _check_store(rules, value, axes, (old := getattr(rules, name)).shape)
+    assign(rules, name, fitted(value, old) if old.size else value)
 
 
 def scatter(rules: Rules, axes: Axes, value: Any, array: Array, key: Array) -> None:
     """Do `array[key] = value` for a mask or an array of indices."""
     rows = _rows(rules, array, key)
     _check_store(rules, value, axes, (len(rows), *array.shape[1:]))
-    array[rows] = np.array(value)
+    if len(rows):
+        array[rows] = np.array(fitted(value, array))
+
+
+class Checking:
+    """An array of whole numbers, to whose single elements only what fits can be assigned."""
+
+    def __init__(self, array: Array) -> None:
+        self._array = array
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        self._array[key] = fitted(value, self._array[key])
 
 
 # --- reductions -------------------------------------------------------------------------------------------------------
@@ -224,7 +220,9 @@ def reduce(rules: Rules, name: str, axis: int | None, array: Array, number: Any 
 
 def _sum(lines: Array) -> Any:
     """Add in the order of the indices, beginning with +0."""
-    zero = np.zeros(lines.shape[1:], lines.dtype)[()]
+    zero = np.zeros(lines.shape[1:], wide(lines).dtype)[()]
+    if lines.dtype != np.float32:
+        return running_sums(lines)[-1] if len(lines) else zero
     return np.add.accumulate(lines, axis=0, dtype=lines.dtype)[-1] + zero if len(lines) else zero
 
 
@@ -235,7 +233,7 @@ def _extreme(name: str, lines: Array) -> Any:
         keys = np.where(np.isnan(lines), np.inf if is_least else -np.inf, lines)
     position = keys.argmin(axis=0) if is_least else keys.argmax(axis=0)
     if name.startswith("arg"):
-        return position.astype(np.uint32)
+        return position.astype(np.int64)
     return np.take_along_axis(lines, np.expand_dims(position, 0), axis=0)[0]
 
 
@@ -256,7 +254,7 @@ def _quantile(lines: Array, share: Any) -> Any:
 def cumsum(rules: Rules, array: Array) -> Any:
     """Return the sums up to each element."""
     take_steps(rules, len(array))
-    return np.add.accumulate(array, dtype=array.dtype) + array.dtype.type(0)
+    return np.add.accumulate(array) + np.float32(0) if array.dtype == np.float32 else running_sums(array)
 
 
 def matmul(rules: Rules, left: Array, right: Array) -> Array:
@@ -274,8 +272,8 @@ def sort(rules: Rules, name: str, axis: int | None, array: Array) -> Array:
     """Apply `sort` or `argsort`."""
     _take_sort_steps(rules, array.size, array.shape[axis or 0])
     if name == "argsort":
-        return np.argsort(array, axis=axis or 0, kind="stable").astype(np.uint32, order="C")
-    return np.ascontiguousarray(np.sort(array, axis=axis or 0, kind="stable"))
+        return np.argsort(array, axis=axis or 0, kind="stable").astype(np.int64, order="C")
+    return np.ascontiguousarray(np.sort(wide(array), axis=axis or 0, kind="stable"))
 
 
 def _take_sort_steps(rules: Rules, size: int, count: int) -> None:

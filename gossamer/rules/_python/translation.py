@@ -20,6 +20,7 @@ from gossamer.rules._operations import (
     ELEMENTWISE,
     NOT_EMPTY,
     REDUCTIONS,
+    WRAPS,
     Bind,
     Comprehension,
     Iteration,
@@ -31,18 +32,18 @@ from gossamer.rules._operations import (
     is_array,
     needs_lowering,
 )
-from gossamer.rules._python import elements, irregular, operations
+from gossamer.rules._python import elements, irregular, operations, whole
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.operators import SIGNS
 from gossamer.rules._reading.typer import python_name
-from gossamer.rules._table import FUNCTIONS
+from gossamer.rules._table import FUNCTIONS, KEYED, OF_DRAWS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.author import Rules
 
 _Node = TypeVar("_Node", bound=ast.AST)
 
 _OPERATORS: Final[dict[str, Any]] = {sign: kind for kind, sign in SIGNS.items()}
-_UNARY: Final = {"-": ast.USub, "~": ast.Invert, "not": ast.Not}
+_UNARY: Final = {"-": ast.USub, "not": ast.Not}
 _WITH_STEPS: Final = {
     "store": "stored",
     "result": "stored",
@@ -53,9 +54,6 @@ _WITH_STEPS: Final = {
     "append": "appended",
 }
 _PLAIN: Final = {
-    "checked float": "checked_float",
-    "checked whole": "checked_whole",
-    "int": "to_int",
     "full": "full",
     "arange": "arange",
     "same": "same",
@@ -85,11 +83,15 @@ class Translator:
                 return ast.Expr(self._store("rebind", value, name=array[1]))
             case Store(target=target, value=value) if is_array(target):
                 return ast.Expr(self._store("store", value, target))
-            case tree.Assign(target=target, value=tree.Binary(op=op, left=left, right=right)) if (
-                left == target
-                and not needs_lowering(target)
-                and isinstance(piece.at, ast.AugAssign)
-                and not _is_u16(target)
+            case Store(target=Operation(type="u32") as target, value=value):
+                place = self._place(target)
+                place.value = _arrays("Checking", place.value)
+                return ast.Assign([place], self.value(value))
+            case tree.Assign(target=Expr(type="u32") as target, value=value) if not isinstance(target, tree.Local):
+                like = target.array if isinstance(target, tree.Element) else target
+                return ast.Assign([self._place(target)], _whole("fitted", self.value(value), self.value(like)))
+            case tree.Assign(target=target, value=tree.Binary(type="f32", op=op, left=left, right=right)) if (
+                left == target and not needs_lowering(target) and isinstance(piece.at, ast.AugAssign)
             ):
                 return ast.AugAssign(self._place(target), _OPERATORS[op](), self.value(right))
             case Store(target=target, value=value) | tree.Assign(target=target, value=value):
@@ -142,6 +144,10 @@ class Translator:
                 return self._member(name)
             case tree.Element(array=array, index=index):
                 return ast.Subscript(self.value(array), self.value(index), ast.Load())
+            case tree.Unary(type="u32", op=op, value=inner):
+                return _whole("negative" if op == "-" else op, self.value(inner))
+            case tree.Binary(type="u32", op=op, left=left, right=right):
+                return _whole("wrapping " * isinstance(value, tree.Wrapping) + op, self.value(left), self.value(right))
             case tree.Unary(op=op, value=inner):
                 return ast.UnaryOp(_UNARY[op](), self.value(inner))
             case tree.Binary(op=op, left=left, right=right):
@@ -154,9 +160,13 @@ class Translator:
                 return ast.IfExp(*map(self.value, (test, then, other)))
             case tree.Convert(type=kind, value=inner):
                 return _call(_name(f"#{kind}"), self.value(inner))
+            case tree.Call(name=name, arguments=(draw, *others)) if name in OF_DRAWS:
+                return _call(_name(f"#{name}"), self.value(draw), *map(self._word, others))
             case tree.Call(name=name, arguments=arguments):
-                return _call(_name(f"#{name}"), *map(self.value, arguments))
-            case tree.Verb(name=name, arguments=arguments) | tree.Helper(name=name, arguments=arguments):
+                return _call(_name(f"#{name}"), *map(self.value if name in ("min", "max") else self._word, arguments))
+            case tree.Verb(name=name, arguments=arguments):
+                return _call(self._member(name), *map(self._key if name in KEYED else self._word, arguments))
+            case tree.Helper(name=name, arguments=arguments):
                 return _call(self._member(name), *map(self.value, arguments))
         raise AssertionError(value)
 
@@ -185,6 +195,14 @@ class Translator:
                 if name in self._ragged_names and not is_ragged(operation):  # What `print` shows is not in the tree.
                     return _irregular("shown", _name(name))
         return None
+
+    def _word(self, argument: Expr) -> ast.expr:
+        """Translate an argument of a verb or a function, whose whole numbers are unsigned."""
+        return _whole("unsigned", self.value(argument)) if argument.type == "u32" else self.value(argument)
+
+    def _key(self, argument: Expr) -> ast.expr:
+        found = self.value(argument)
+        return _whole("&", found, ast.Constant(2**32 - 1)) if argument.type == "u32" else found
 
     def _operation(self, operation: Operation) -> ast.expr:
         name, detail = operation.name, operation.detail
@@ -220,7 +238,7 @@ class Translator:
             case "choice":
                 return _arrays("same", ast.IfExp(*operands))
             case "message":
-                return _call(self._member("message"), *operands)
+                return _call(self._member("message"), _whole("unsigned", *operands))
             case "same" if detail == NOT_EMPTY:
                 return _arrays("not_empty", *operands)
             case "results":
@@ -231,13 +249,17 @@ class Translator:
         return _arrays(_PLAIN[name], *operands)
 
     def _elementwise(self, operation: Operation, operands: list[ast.expr]) -> ast.expr:
-        name = operation.name
+        name = "wrapping " * (operation.detail == WRAPS) + operation.name
+        is_whole = operation.form.element == "u32" and name in whole.OPERATIONS
         if is_array(operation):
+            function = (whole.OPERATIONS if is_whole else elements.ELEMENTWISE)[name]
             axes = self._constant([form_of(operand).axes for operand in operation.operands])
             stretches = [self._irregular.stretches(operand) for operand in operation.operands]
             if any(stretches) and broadcasts(operation):
-                return _irregular("each", self._constant(stretches), ast.Constant(name), axes, *operands)
-            return _arrays("each", ast.Constant(name), axes, *operands)
+                return _irregular("each", self._constant(stretches), self._constant(function), axes, *operands)
+            return _arrays("each", self._constant(function), axes, *operands)
+        if is_whole:
+            return _whole(name, *operands)
         # `array_loops.py` knows these names, and computes them for all passes of a loop at once.
         known = {"float": "#f32", **{function: f"#{function}" for function in FUNCTIONS}}
         return _call(_name(known[name]) if name in known else self._constant(elements.ELEMENTWISE[name]), *operands)
@@ -314,6 +336,10 @@ def _stored(place: Any) -> Any:
 
 def _call(function: ast.expr, *arguments: ast.expr) -> ast.expr:
     return ast.Call(function, list(arguments), [])
+
+
+def _whole(name: str, *arguments: ast.expr) -> ast.expr:
+    return _call(_name(f"#whole {name}"), *arguments)
 
 
 def _arrays(function: str, *arguments: ast.expr) -> ast.expr:

@@ -107,5 +107,5 @@ class Arguments:
         found = self._given["dtype"]
         named = NOTHING if isinstance(found, Expr) else self.reader.meaning(found)
         if not isinstance(named, type) or named not in _DTYPES:
-            self.refuse(self.text("dtype"), "is not a type that rules support", "write f32, u32 or bool")
+            self.refuse(self.text("dtype"), "is not a type that rules support", "write f32, int or bool")
         return _DTYPES[named]

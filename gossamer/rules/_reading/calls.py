@@ -13,8 +13,10 @@ from gossamer.rules._reading.lookup import NOTHING, suggest, text_of, way_of
 from gossamer.rules._reading.subscripts import Reader
 from gossamer.rules._reading.tables import Tables
 from gossamer.rules._reading.typer import Typer
-from gossamer.rules._table import PLANS, VERBS
+from gossamer.rules._table import PACKS, PLANS, VERBS
 from gossamer.rules._tree import Expr
+
+_INTEGERS = Form("u32", (False,), is_signed=True)
 
 
 class Owner(Protocol):
@@ -26,6 +28,9 @@ class Owner(Protocol):
 
     def member(self, name: str, at: ast.AST) -> Expr | None:
         """Return a declared name of the class, or a constant."""
+
+    def typer(self, function: ast.FunctionDef) -> Typer:
+        """Return what types the expressions of a method."""
 
     def members(self) -> list[str]:
         """List the declared names."""
@@ -111,7 +116,10 @@ def _verb(reader: Reader, n: ast.Call, name: str) -> Expr:
     typer = reader.typer
     if n.keywords:
         return typer.wrong(n, "names its arguments", "pass them by position")
-    given = matched(typer, n, name, VERBS[name].ways, [reader.read(argument) for argument in n.args])
+    values = [reader.read(argument) for argument in n.args]
+    if name in PACKS and values and is_shared(last := values[-1]) and form_of(last) == _INTEGERS:
+        values[-1] = typer.operation(last.at, "copy", _INTEGERS, last)  # They cannot take the quantized values.
+    given = matched(typer, n, name, VERBS[name].ways, values)
     if name == "message":
         return typer.operation(n, name, Form("f32", (False,)), *given)
     return tree.Verb(VERBS[name].result, name, given, at=n)
@@ -175,7 +183,8 @@ def as_annotated(typer: Typer, value: Expr, kind: str) -> Expr:
     form = form_of(value)
     if not kind.endswith("[]") or value.type == "?":
         return typer.settle(value, kind)
-    if form.rank and kind == "f32[]" and form.element != "f32" and not form.is_list and not is_shared(value):
+    may_convert = form.is_signed or not is_shared(value)
+    if form.rank and kind == "f32[]" and form.element != "f32" and not form.is_list and may_convert:
         return typer.to_float(value)
     if not form.rank or form.element != kind[:-2]:
         return typer.wrong(value.at, f"is not an array of {kind[:-2]}", f"declare one: scratch({kind[:-2]}, 8)")

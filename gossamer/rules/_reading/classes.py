@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import copy
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from types import FunctionType
@@ -20,10 +20,12 @@ from gossamer.rules._operations import Form, Operation
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
 from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
+from gossamer.rules._reading.released import ReleasedTyper
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
 from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, hidden_names, problem_at
-from gossamer.rules._reading.typer import Rewrites
+from gossamer.rules._reading.typer import Rewrites, Typer
 from gossamer.rules._table import ENTRIES, PLANS, YIELDING
+from gossamer.rules._whole.ranges import Ranges
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem, Source
@@ -76,6 +78,8 @@ class ReadClass:
     pools: dict[str, tree.Expr] = field(default_factory=dict)  # the elements that temporaries take, by their type
     widths: dict[int, tree.Expr] = field(default_factory=dict)  # of a list of arrays that may be empty, by its `id`
     irregular: Irregular = field(default_factory=Irregular)
+    ranges: Ranges | None = None  # of the whole numbers in `methods`
+    hashed: ReadClass | None = None  # the class as `released.py` spells it
 
     @property
     def entries(self) -> tuple[str, ...]:
@@ -86,7 +90,11 @@ class ReadClass:
 
 def read_class(cls: type[Rules], texts: Mapping[str, str], role: str) -> ReadClass:
     """Read a class and those that it builds on; `texts` are files known already. Raises RulesError."""
-    return _ClassReader(cls, texts, role).read()
+    read = _ClassReader(cls, texts, role).read()
+    hashed = read  # if no earlier release could read it
+    with suppress(RulesError):
+        hashed = _ReleasedReader(cls, texts, role).read()
+    return replace(read, hashed=hashed)
 
 
 class _ClassReader:
@@ -178,7 +186,7 @@ class _ClassReader:
         if is_the_nodes(name) or name in ENTRIES.keys() - YIELDING or name in SETTINGS:
             return f"`{name}` is already a built-in name of the node", "choose another name"
         if kind is None:
-            return "has a type that rules do not support", "write u32, f32 or bool, or u16 for an array"
+            return "has a type that rules do not support", "write int, u32, f32 or bool, or u16 for an array"
         if declared.home == "option" and declared.size is not None:
             fractions = isinstance(value, tuple) and all(isinstance(x, int | float) and 0 <= x <= 1 for x in value)
             if not fractions or len(value) > ROUNDS_MAX:
@@ -384,6 +392,9 @@ class _ClassReader:
 
     # --- what methods ask of their class ------------------------------------------------------------------------------
 
+    def typer(self, function: ast.FunctionDef) -> Typer:  # noqa: ARG002
+        return Typer()
+
     def members(self) -> list[str]:
         return list(self._fields)
 
@@ -402,19 +413,24 @@ class _ClassReader:
             value = getattr(self._cls, name, None)
             is_constant = isinstance(value, (int, float, np.number, np.bool_, *TABLE_TYPES)) and name not in SETTINGS
             return tree.Literal("", value, at=at) if is_constant else None
-        kind = TYPE_NAMES.get(declared.type, "?")
+        kind = TYPE_NAMES.get(declared.type, "?").replace("i32", "u32")
         if declared.home == "option" and declared.size is not None:
             length = tree.Option("u32", f"len {name}", at=at)
             return tree.Array("u32[]", "option", name, length, at=at)
         if declared.home == "option":
-            return tree.Option(kind, name, at=at)
+            return (tree.SignedOption if declared.type is np.int32 else tree.Option)(kind, name, at=at)
         if declared.size is not None:
             array = tree.Array(f"{kind}[]", declared.home, name, self._sizes[name], at=at)
             if name not in self._shapes:
                 return array
             form = Form(kind, (False, False))
             return Operation(form.type, "array", (array, *self._shapes[name]), form, None, at=at)
-        return tree.Field(kind, declared.home, name, at=at)
+        return (tree.SignedField if declared.type is np.int32 else tree.Field)(kind, declared.home, name, at=at)
+
+
+class _ReleasedReader(_ClassReader):
+    def typer(self, function: ast.FunctionDef) -> Typer:
+        return ReleasedTyper(function)
 
 
 _ARGUMENTS: Final = {
@@ -442,6 +458,8 @@ def fits(kind: str, value: Any) -> bool:
             return isinstance(value, bool)
         case "f32":
             return isinstance(value, int | float) and not isinstance(value, bool)
+        case "i32":
+            return isinstance(value, int) and not isinstance(value, bool) and -(2**31) <= value < 2**31
         case "u16":
             return isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**16
     return isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**32

@@ -22,7 +22,7 @@ from gossamer.rules._reading.subscripts import subscript, transposed
 from gossamer.rules._reading.tables import TABLE_TYPES, table
 from gossamer.rules._reading.typer import Typer
 from gossamer.rules._reading.variables import Variables, slice_ends
-from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, VERBS
+from gossamer.rules._table import ARRAYS, BY_SAMPLE, FACTS, FUNCTIONS, OF_DRAWS, VERBS
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
 
@@ -147,7 +147,7 @@ class ExpressionReader:
             case bool() as flag:
                 return self.typer.literal(n, "bool", flag)
             case int() as number:
-                return tree.Literal("whole", number, at=n)
+                return self.typer.integer(n, number)
             case float() as number:
                 return self.typer.literal(n, "f32", number)
             case Nothing():
@@ -273,9 +273,9 @@ class ExpressionReader:
             if called is len or is_array(first) or (called is abs and first.type != "f32"):
                 return library.call_function(self, n, called, first)
         function = FUNCTIONS[name]
-        return tree.Call(
-            function.result, name, matched(typer, n, text_of(n.func), (function.arguments,), arguments), at=n
-        )
+        given = matched(typer, n, text_of(n.func), (function.arguments,), arguments)
+        given = (typer.wrapping(given[0]), *given[1:]) if given and name in OF_DRAWS else given
+        return tree.Call(function.result, name, given, at=n)
 
     def _unknown(self, n: ast.Call, called: Any) -> Expr:
         wrong, text = self.typer.wrong, text_of(n.func)
@@ -300,11 +300,17 @@ class ExpressionReader:
         typer = self.typer
         typer.rewrites.functions[id(n)] = kind
         if value.type == "whole":
-            return replace(typer.take(value, kind), at=n) if kind == "f32" else typer.take(value, kind)
+            return (
+                replace(typer.take(value, kind), at=n)
+                if kind == "f32"
+                else typer.checked(n, "unsigned", typer.take(value, kind))
+            )
         if is_array(value):
             return typer.wrong(value.at, "is a whole array", f"write .astype({kind})")
         if value.type == "none" or (value.type == "bool" and kind == "f32"):
             return typer.settle(value, kind)
+        if value.type == kind == "u32":
+            return typer.checked(n, "unsigned", value)
         return value if value.type in (kind, "?") else tree.Convert(kind, value, at=n)
 
 

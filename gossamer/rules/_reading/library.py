@@ -31,16 +31,22 @@ _CONDITIONS: Final = ("finite", "isnan")
 def of_floats(typer: Typer, at: ast.AST, name: str, value: Expr) -> Expr:
     """Return a function of a float, or of each element."""
     is_signed = name in ("sign", "floor", "ceil") and form_of(value).is_signed  # numpy keeps integers
+    if is_signed and typer.keeps_integers:
+        ends = (("minimum", 1), ("maximum", -1)) if name == "sign" else ()
+        value = typer.elementwise(at, "copy", "u32", value, is_signed=True)
+        for extreme, end in ends:
+            value = typer.elementwise(at, extreme, "u32", value, tree.Literal("u32", end, at=at), is_signed=True)
+        return value
     return typer.elementwise(
         at, name, "bool" if name in _CONDITIONS else "f32", typer.to_float(value), is_signed=is_signed
     )
 
 
 def magnitude(typer: Typer, at: ast.AST, value: Expr) -> Expr:
-    """Return `abs`. A whole number that has wrapped around counts as negative, so `abs(a - b)` is their distance."""
+    """Return `abs`."""
     value = typer.to_number(given := typer.typed(value))
     form = form_of(value)
-    name = "abs" if form.element == "f32" else "copy" if form.rank or not typer.is_difference(value) else "magnitude"
+    name = "abs" if form.element == "f32" else "magnitude" if typer.has_sign(value) else "copy"
     return reductions.like(typer, typer.elementwise(at, name, form.element, value, is_signed=form.is_signed), given)
 
 
@@ -53,11 +59,11 @@ def _of_number(call: Arguments, name: str) -> Expr:
 
 
 def _together(call: Arguments, name: str, values: Sequence[Expr], *before: Expr) -> Expr:
-    """Return an operation that picks among values. A difference of whole numbers may be negative, so it is a float."""
+    """Return an operation that picks among values."""
     typer = call.typer
     is_signed = are_signed(values)
     if any(isinstance(value, tree.Binary) and value.op == "-" for value in values):
-        values = [typer.to_float(value) for value in values]
+        values = typer.subtracted(values)
     kind, sides = typer.same_typed(values if name == "where" else [typer.to_number(value) for value in values])
     found = typer.elementwise(call.at, name, kind, *before, *sides, is_signed=is_signed and kind != "bool")
     return reductions.like(typer, found, *values)
@@ -123,7 +129,7 @@ def _float(call: Arguments) -> Expr:
 
 
 def _int(call: Arguments, rounding: str | None = None) -> Expr:
-    typer, value = call.typer, call.single("x", "write .astype(u32)")
+    typer, value = call.typer, call.single("x", "write .astype(int)")
     if value.type != "f32" and not is_negative(value):
         return typer.settle(value, "u32")
     value = of_floats(typer, call.at, rounding, value) if rounding else typer.to_float(value)

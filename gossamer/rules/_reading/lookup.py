@@ -10,7 +10,6 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.rules import _tree as tree
 from gossamer.rules._tree import Expr
 from gossamer.rules.declare import TYPE_NAMES, Array
 
@@ -51,7 +50,7 @@ def _named(n: ast.expr, scope: dict[str, Any]) -> Any:
 
 
 def _type_of(found: Any) -> str | None:
-    return {**TYPE_NAMES, int: "u32", float: "f32"}.get(found) if isinstance(found, type) else None
+    return {**TYPE_NAMES, int: "u32", np.int32: "u32", float: "f32"}.get(found) if isinstance(found, type) else None
 
 
 def way_of(ways: Sequence[tuple[str, ...]], arguments: Sequence[Expr]) -> tuple[str, ...] | None:
@@ -59,10 +58,6 @@ def way_of(ways: Sequence[tuple[str, ...]], arguments: Sequence[Expr]) -> tuple[
     arrays = [one.type.endswith("[]") for one in arguments]
     fitting = [way for way in ways if len(way) == len(arguments)]
     return max(fitting, key=lambda way: [kind.endswith("[]") for kind in way] == arrays, default=None)
-
-
-def is_zero(value: Expr) -> bool:
-    return isinstance(value, tree.Literal) and value.value == 0
 
 
 def text_of(at: ast.AST) -> str:

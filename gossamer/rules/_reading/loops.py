@@ -79,21 +79,14 @@ class _Head:
         if any(number.type == "?" for number in given):
             return None
         if not isinstance(step, tree.Literal) or not step.value:
-            typer.wrong(step.at, "is not a constant step above 0", "count in steps of 1, and multiply the counter")
+            typer.wrong(step.at, "is not a constant step other than 0", "count in steps of 1, and multiply the counter")
             return None
         kept = [self._variables.keep(hint, number, n) for hint, number in (("first", first), ("end", end))]
         self.before += [statement for statement, _ in kept]
         (_, first), (_, end) = kept
         typer.translations += 1
-
-        def binary(op: str, a: Expr, b: Expr) -> Expr:
-            return tree.Binary("u32", op, a, b, at=n)
-
-        # This is the count, written so that it has a bound if `end` has one.
-        span = binary("-", tree.Call("u32", "max", (end, first), at=n), first)
-        count = binary("//", binary("+", span, tree.Literal("u32", step.value - 1, at=n)), step)
-        self.lengths.append(tree.Call("u32", "min", (count, end), at=n))
-        return binary("+", first, binary("*", self.counter, step))
+        self.lengths.append(typer.passes(n, first, end, step.value))
+        return tree.Binary("u32", "+", first, tree.Binary("u32", "*", self.counter, step, at=n), at=n)
 
 
 def _has_shape(target: ast.expr, item: _Item) -> bool:

@@ -15,8 +15,8 @@ from gossamer.rules._reading.expressions import ExpressionReader
 from gossamer.rules._reading.helpers import INFERRED
 from gossamer.rules._reading.lookup import keyword, type_named
 from gossamer.rules._reading.loops import iteration
-from gossamer.rules._reading.typer import Rewrites, Typer, is_negative
-from gossamer.rules._reading.variables import Variables, differences
+from gossamer.rules._reading.typer import Rewrites, is_negative
+from gossamer.rules._reading.variables import Variables
 from gossamer.rules._tree import Expr, Piece
 
 _STATEMENTS: Final = "assignments, if, while, for, break, continue and return"
@@ -67,7 +67,7 @@ class MethodReader:
         this, *names = [argument.arg for argument in function.args.args] or ["self"]
         self._arguments = tuple(zip(names, arguments, strict=False))
         self._stored = [n for n in ast.walk(function) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)]
-        self._typer = Typer(differences(function))
+        self._typer = owner.typer(function)
         self._variables = Variables(self._typer, wanted)
         assigned = {name.id for name in self._stored}
         self._reader = ExpressionReader(owner, scope, self._typer, self._variables, assigned, this)

@@ -8,7 +8,7 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Form, Part, form_of, is_array, is_operation
-from gossamer.rules._reading.lookup import is_zero, keyword, text_of
+from gossamer.rules._reading.lookup import keyword, text_of
 from gossamer.rules._reading.typer import Typer, are_signed, is_negative
 from gossamer.rules._tree import Expr
 
@@ -47,16 +47,36 @@ def arithmetic(typer: Typer, at: ast.AST, sign: str, left: Expr, right: Expr) ->
         return typer.elementwise(at, "and", "bool", left, right)
     if kinds == {"bool"} and sign != "/":
         return typer.wrong(at, "calculates with conditions", "join them with & and |, or convert one to a number")
-    if sign == "/" or (sign == "-" and has_arrays and is_signed):
+    if sign == "/":
+        right = typer.checked(at, "divisor", right) if right.type in ("u32", "whole") and not has_arrays else right
         left, right = typer.to_float(left), typer.to_float(right)
+    elif sign == "-" and has_arrays and is_signed:
+        left, right = typer.subtracted((left, right))
     elif sign not in ("+", "-", "*"):
         if "f32" in kinds:
             return typer.wrong(at, f"{sign} is for whole numbers", "use + - * / for floats, or write u32(...)")
         left, right = (typer.take(side, "u32") if side.type == "whole" else side for side in (left, right))
     kind, (left, right) = typer.same((left, right))
+    typer.translations += kind in ("u32", "whole")
+    if _keeps_lower_bits(sign, right):
+        left = typer.wrapping(left)
+    elif sign == "&" and _keeps_lower_bits(sign, left):
+        right = typer.wrapping(right)
     if has_arrays:
         return typer.elementwise(at, sign, kind, left, right, is_signed=is_signed)
     return tree.Binary(kind, sign, left, right, at=at)
+
+
+def _keeps_lower_bits(sign: str, operand: Expr) -> bool:
+    """Tell whether an operand is a constant mask, such as 0xFFFF or 2**16 - 1, or a modulus that is a power of 2."""
+    match operand:
+        case tree.Literal(type="u32", value=number):
+            return bool(number >= 0 and (sign == "&" or (sign == "%" and number.bit_count() == 1)))
+        case tree.Binary(op="<<", left=tree.Literal(value=1), right=tree.Literal()):
+            return sign in ("&", "%")
+        case tree.Binary(op="-", left=left, right=tree.Literal(value=1)):
+            return sign == "&" and _keeps_lower_bits("%", left)
+    return False
 
 
 def power(typer: Typer, at: ast.AST, base: Expr, exponent: Expr) -> Expr:
@@ -64,11 +84,22 @@ def power(typer: Typer, at: ast.AST, base: Expr, exponent: Expr) -> Expr:
     match base, exponent:
         case tree.Literal(type="whole", value=a), tree.Literal(type="whole", value=b) if 0 <= b <= _EXPONENT_MAX:
             return tree.Literal("whole", a**b if a.bit_length() <= _EXPONENT_MAX else 2**1023, at=at)
+    if any(map(_has_minus, tree.inside(exponent))):  # The result may be a fraction.
+        exponent = typer.to_float(exponent)
     is_signed = are_signed([base, exponent]) and not is_negative(exponent)
     kind, (a, b) = typer.same_typed([typer.to_number(base), typer.to_number(exponent)])
     if isinstance(exponent, tree.Literal) and exponent.value == 2:
         return typer.elementwise(at, "square", kind, a, is_signed=is_signed)
     return typer.elementwise(at, "power", kind, a, b, is_signed=is_signed)
+
+
+def _has_minus(piece: tree.Piece) -> bool:
+    match piece:
+        case tree.Literal(type="u32", value=number):
+            return bool(number < 0)
+        case tree.Unary(type="u32", op="-"):
+            return True
+    return is_operation(piece, "negative") and isinstance(piece, Expr) and form_of(piece).element == "u32"
 
 
 def product(typer: Typer, at: ast.AST, left: Expr, right: Expr) -> Expr:
@@ -125,19 +156,12 @@ def _list_arithmetic(typer: Typer, at: ast.AST, *sides: Expr) -> Expr | None:
 
 
 def negative(typer: Typer, at: ast.AST, value: Expr) -> Expr:
-    """Type `-value`. The result is a float, unless it is a literal that takes its type later."""
-    form = form_of(value)
-    if value.type == "whole":
-        return tree.Unary("whole", "-", value, at=at)
+    """Type `-value`."""
     if refused := _list_arithmetic(typer, at, value):
         return refused
-    if form.element == "bool" or (form.rank and form.element != "f32" and not form.is_signed):
-        fix = "write ~ or `not`" if form.element == "bool" else f"write -{text_of(value.at)}.astype(f32)"
-        return typer.wrong(at, "has no negative", fix)
-    if form.rank:
-        return typer.elementwise(at, "negative", "f32", typer.to_float(value), is_signed=form.is_signed)
-    value = typer.settle(value, "f32")
-    return tree.Unary(value.type, "-", value, at=at)
+    if form_of(value).element == "bool":
+        return typer.wrong(at, "has no negative", "write ~ or `not`")
+    return typer.negated(at, value)
 
 
 def inverse(typer: Typer, at: ast.AST, value: Expr) -> Expr:
@@ -149,8 +173,8 @@ def inverse(typer: Typer, at: ast.AST, value: Expr) -> Expr:
         return (
             typer.elementwise(at, "not", "bool", value) if form.rank else typer.wrong(at, "is ambiguous", "use `not`")
         )
-    if form.rank and form.element == "u32" and not form.is_signed:
-        return typer.elementwise(at, "~", "u32", value)
+    if form.rank and form.element == "u32":
+        return typer.elementwise(at, "~", "u32", value, is_signed=form.is_signed)
     return tree.Unary("u32", "~", typer.settle(value, "u32"), at=at)
 
 
@@ -172,10 +196,6 @@ def comparison(typer: Typer, n: ast.Compare, sides: Sequence[Expr]) -> Expr:
             if len(sides) > 2:
                 return typer.wrong(n, "is a chain of comparisons of arrays", "write (a < b) & (b < c)")
             return typer.elementwise(n, sign, "bool", a, b)
-        if kind == "u32" and ((is_zero(b) and sign in ("<", ">=")) or (is_zero(a) and sign in (">", "<="))):
-            return typer.wrong(
-                n, "a whole number is never below 0", "compare before you subtract: a < b, not a - b < 0"
-            )
         found.append(tree.Compare("bool", sign, a, b, at=n))
     return found[0] if len(found) == 1 else tree.Logic("bool", "and", tuple(found), at=n)
 

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Sequence
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import BUILT, NOT_EMPTY, Form, form_of, is_array, is_operation
+from gossamer.rules._operations import BUILT, NOT_EMPTY, Form, form_of, is_array, is_in_memory, is_operation
 from gossamer.rules._reading import operators
 from gossamer.rules._reading.arguments import Arguments
 from gossamer.rules._reading.lookup import text_of
@@ -46,10 +46,9 @@ def _converted(call: Arguments, value: Expr, wanted: Form) -> Expr:
     if wanted.element == "f32":
         return typer.to_float(value)
     if form.element != "f32":
-        return typer.settle(value, "u32") if not form.rank else typer.to_number(value)
-    if wanted.is_signed:
-        call.refuse(call.at, "converts floats to signed integers", "write u32 if none is negative, or use np.floor")
-    return typer.elementwise(call.at, "whole", "u32", value)
+        found = typer.settle(value, "u32") if not form.rank else typer.to_number(value)
+        return found if wanted.is_signed or is_in_memory(found) else typer.checked(call.at, "unsigned", found)
+    return typer.elementwise(call.at, "int" if wanted.is_signed else "whole", "u32", value)
 
 
 def _element_of(value: Expr) -> Form:

@@ -46,7 +46,7 @@ def subscript(reader: Reader, n: ast.Subscript, array: Expr) -> Expr:
             if number.type == "?":
                 return number
             if is_array(number):
-                arrays[len(parts)] = _key(typer, key, number, is_back=is_back)
+                arrays[len(parts)] = _key(typer, key, reader.read(key) if is_back else number)
                 parts.append(Part("slice"))
                 continue
             if number.type == "bool":
@@ -95,7 +95,7 @@ def _index(reader: Reader, key: ast.expr) -> tuple[bool, Expr]:
 
 
 def _slice(reader: Reader, key: ast.Slice, numbers: list[Expr]) -> Part:
-    """Read a slice, and add its bounds to `numbers`. A negative bound is a whole number that has wrapped around."""
+    """Read a slice, and add its bounds to `numbers`."""
     typer = reader.typer
     for bound in filter(None, (key.lower, key.upper)):
         is_back, number = _index(reader, bound)
@@ -110,13 +110,13 @@ def _slice(reader: Reader, key: ast.Slice, numbers: list[Expr]) -> Part:
     return Part("slice", key.lower is not None, key.upper is not None, step)
 
 
-def _key(typer: Typer, at: ast.expr, key: Expr, *, is_back: bool) -> Expr:
+def _key(typer: Typer, at: ast.expr, key: Expr) -> Expr:
     """Return a mask or an array of indices."""
     form = form_of(key)
     if form.is_list and form.is_tuple:
         return typer.wrong(at, "is a tuple, not an array", f"write np.array({text_of(at)})")
-    if form.element == "f32" or is_back:
-        return typer.wrong(at, "is not an array of whole numbers", f"write ({text_of(at)}).astype(u32)")
+    if form.element == "f32":
+        return typer.wrong(at, "is not an array of whole numbers", f"write ({text_of(at)}).astype(int)")
     return key
 
 

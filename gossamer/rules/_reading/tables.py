@@ -26,12 +26,11 @@ def table(typer: Typer, tables: Tables, n: ast.expr, value: Any) -> Expr:
         fix = "give it numbers in one or two dimensions, with rows of equal length"
         return typer.wrong(n, "is not a table of numbers", fix)
     kind = given.dtype.kind
-    is_whole = kind in "iu" and given.min() >= 0 and given.max() < 2**32
+    is_whole = kind in "iu" and typer.holds_whole(given)
     element = "bool" if kind == "b" else "u32" if is_whole else "f32"
+    whole = np.uint32 if is_whole and given.min() >= 0 and given.max() < 2**32 else np.int64
     with np.errstate(over="ignore"):
-        values: NDArray[Any] = np.array(
-            given, {"bool": np.bool_, "u32": np.uint32, "f32": np.float32}[element], order="C"
-        )
+        values: NDArray[Any] = np.array(given, {"bool": np.bool_, "u32": whole, "f32": np.float32}[element], order="C")
     values.flags.writeable = False
     name = text_of(n).rpartition(".")[2]
     while not _is_same(tables.setdefault(name, values), values):

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._operations import Form, Iteration, Operation, form_of, is_array, is_in_memory
+from gossamer.rules._operations import WRAPS, Form, Iteration, Operation, form_of, is_array, is_in_memory
 from gossamer.rules._reading.lookup import text_of
 from gossamer.rules._tree import Expr, Piece
-from gossamer.rules.declare import f32, u32
+from gossamer.rules.declare import f32
+
+_END: Final = 2**63  # of whole numbers
 
 
 @dataclass
@@ -32,17 +35,15 @@ class Rewrites:
 
 
 class Typer:
-    """Type the expressions of one method, and collect its mistakes.
+    """Type the expressions of one method, and collect its mistakes."""
 
-    `differences` are the variables that may hold the result of a subtraction.
-    """
+    keeps_integers = True  # in `np.sign`, `np.floor` and `np.ceil`
 
-    def __init__(self, differences: Collection[str]) -> None:
+    def __init__(self) -> None:
         self.rewrites = Rewrites()
         self.problems: dict[tuple[int, int], tuple[ast.AST, str, str]] = {}
         self.calls: list[tuple[str, ast.AST]] = []  # of helpers
         self.translations = 0  # counts what the Python form cannot run as it is written
-        self._differences = differences
 
     def wrong(self, at: ast.AST, what: str, fix: str) -> Expr:
         """Note a mistake, the first at each place, and go on."""
@@ -73,11 +74,12 @@ class Typer:
         if kind == "f32":
             with np.errstate(over="ignore"):
                 value = float(np.float32(value))
-        self.rewrites.constants[id(at)] = {"u32": u32, "f32": f32, "bool": bool}[kind](value)
+        self.rewrites.constants[id(at)] = {"u32": np.int64, "f32": f32, "bool": bool}[kind](value)
         return tree.Literal(kind, value, at=at)
 
     def settle(self, value: Expr, kind: str) -> Expr:
         """Return a single value as one of this type."""
+        self.translations += kind == "u32"  # A field or a verb may not take every whole number.
         if value.type == kind or "?" in (value.type, kind):
             return value
         text = text_of(value.at)
@@ -100,12 +102,9 @@ class Typer:
         """Give a type to an expression of whole literals."""
         match value:
             case tree.Literal(value=number):
-                if (kind == "u32" and not 0 <= number < 2**32) or abs(number) >= 2**1023:
-                    return self.wrong(value.at, "does not fit a whole number", "use a value from 0 to 4294967295")
+                if (kind == "u32" and not -_END <= number < _END) or abs(number) >= 2**1023:
+                    return self.wrong(value.at, "does not fit a whole number", "keep it below 2**63, or write a float")
                 return self.literal(value.at, kind, number)
-            case tree.Unary(value=inner) if kind == "u32":
-                fix = "write a float (-1.0), or subtract"
-                return self.wrong(value.at, "whole numbers cannot be negative", fix) if inner.type != "?" else inner
             case tree.Unary(value=inner):
                 return replace(value, type=kind, value=self.take(inner, kind))
             case tree.Binary(left=left, right=right):
@@ -117,7 +116,7 @@ class Typer:
         return value
 
     def typed(self, value: Expr) -> Expr:
-        """Return a value that has no other to take its type from. Whole literals are floats if one is negative."""
+        """Return a value that has no other to take its type from."""
         if value.type == "none":
             return self.settle(value, "u32")
         return self.take(value, "f32" if is_negative(value) else "u32") if value.type == "whole" else value
@@ -130,52 +129,96 @@ class Typer:
         return self.elementwise(value.at, "whole", "u32", value, is_signed=form.element == "bool")
 
     def to_float(self, value: Expr) -> Expr:
-        """Return a number or an array as floats.
-
-        Whole arithmetic is redone in floats. Python's integers neither wrap nor overflow, so `(a - b) / 2` must not.
-        """
+        """Return a number or an array as floats."""
         if value.type in ("whole", "none"):
             return self.settle(value, "f32")
-        if form_of(value).element in ("f32", "?"):
-            return value
+        return value if form_of(value).element in ("f32", "?") else self._whole_to_float(value)
+
+    def _whole_to_float(self, value: Expr) -> Expr:
+        """Convert whole numbers. A power is computed in floats, since Python's can be huge, or a fraction."""
+        if isinstance(value, tree.Literal) and value.type == "u32":
+            return self.literal(value.at, "f32", value.value)
+        has_power = any(isinstance(part, Operation) and part.name == "power" for part in tree.inside(value))
+        return (has_power and self._in_floats(value)) or self.elementwise(value.at, "float", "f32", value)
+
+    def _in_floats(self, value: Expr) -> Expr | None:
+        """Return an operation on single whole numbers as the same on floats, if floats have it."""
         match value:
             case tree.Binary(op="+" | "-" | "*", left=left, right=right):
                 return replace(value, type="f32", left=self.to_float(left), right=self.to_float(right))
+            case tree.Unary(type="u32", op="-", value=inner):
+                return replace(value, type="f32", value=self.to_float(inner))
             case tree.Choice(type="u32", then=then, other=other):
                 return replace(value, type="f32", then=self.to_float(then), other=self.to_float(other))
             case tree.Call(name="min" | "max", arguments=arguments):
                 return replace(value, type="f32", arguments=tuple(map(self.to_float, arguments)))
             case Operation(type="u32", name="power" | "square" as name, operands=operands):
                 return self.elementwise(value.at, name, "f32", *map(self.to_float, operands))
-        if value.type == "u32" and self._may_wrap(value):
-            return self.operation(value.at, "checked float", Form("f32"), value)
-        return self.elementwise(value.at, "float", "f32", value)
+        return None
+
+    # --- whole numbers; `released.py` spells these in another way, for the hash ---------------------------------------
+
+    def integer(self, at: ast.AST, number: int) -> Expr:
+        """Return a whole constant. Unless it is negative, it takes its type later."""
+        if number >= 0:
+            return tree.Literal("whole", number, at=at)
+        return self.take(tree.Literal("whole", number, at=at), "u32" if number >= -_END else "f32")
+
+    def negated(self, at: ast.AST, value: Expr) -> Expr:
+        """Return `-value` of a number or an array."""
+        if isinstance(value, tree.Literal) and value.type == "whole":
+            return self.integer(at, -value.value)
+        form = form_of(value := self.to_number(self.typed(value)))
+        if form.rank:
+            return self.elementwise(at, "negative", form.element, value, is_signed=form.is_signed)
+        self.translations += form.element == "u32"
+        return tree.Unary(value.type, "-", value, at=at)
+
+    def subtracted(self, sides: Sequence[Expr]) -> Sequence[Expr]:
+        """Return the operands of an operation on elements that involves a subtraction."""
+        return sides
 
     def to_element(self, value: Expr) -> Expr:
-        """Return a value that meets an array or a list. A negative whole number, which numpy would keep, is a fault."""
-        may_be_negative = value.type == "u32" and self._may_be_negative(value)
-        return self.operation(value.at, "checked whole", Form("u32"), value) if may_be_negative else value
+        """Return a number that meets an array or a list."""
+        return value
 
-    def _may_be_negative(self, value: Expr) -> bool:
+    def checked(self, at: ast.AST, name: str, value: Expr) -> Expr:
+        """Return whole numbers that must be "unsigned", or a "divisor" other than 0."""
+        if isinstance(value, tree.Literal) and 0 < value.value < 2**32:
+            return value
+        return self.elementwise(at, name, "u32", self.typed(value))
+
+    def wrapping(self, value: Expr) -> Expr:
+        """Return whole numbers of which only the lower bits count, so that their operations need not fit."""
         match value:
-            case tree.Binary(op="+" | "*" | "//", left=a, right=b) | tree.Choice(then=a, other=b):
-                return self._may_be_negative(a) or self._may_be_negative(b)
-            case tree.Call(name="min" | "max", arguments=arguments):
-                return any(map(self._may_be_negative, arguments))
-        return self._may_wrap(value) or (isinstance(value, tree.Binary) and value.op == "-")
+            case tree.Binary(type="u32", op="+" | "-" | "*" | "&" | "|" | "^" | "<<" as op, left=left, right=right):
+                sides = self.wrapping(left), right if op == "<<" else self.wrapping(right)
+                return (tree.Binary if op in "&|^" else tree.Wrapping)("u32", op, *sides, at=value.at)
+            case tree.Unary(type="u32", value=inner):
+                return replace(value, value=self.wrapping(inner))
+            case Operation(name="+" | "-" | "*" | "&" | "|" | "^" | "<<" as op, operands=(left, right)):
+                sides = self.wrapping(left), right if op == "<<" else self.wrapping(right)
+                return replace(value, operands=sides, detail=None if op in "&|^" else WRAPS)
+        return value
 
-    def is_difference(self, value: Expr) -> bool:
-        """Tell whether a whole number may stem from a subtraction."""
-        parts = (part for part in tree.inside(value) if isinstance(part, Expr))
-        return any(self._may_wrap(part) or (isinstance(part, tree.Binary) and part.op == "-") for part in parts)
+    def has_sign(self, value: Expr) -> bool:  # noqa: ARG002
+        """Tell whether `abs` must look at the sign of whole numbers."""
+        return True
 
-    def _may_wrap(self, value: Expr) -> bool:
-        match value:
-            case tree.Local(name=name):
-                return python_name(name) in self._differences
-            case tree.Binary(op="//", left=left):
-                return any(isinstance(part, tree.Binary) and part.op == "-" for part in tree.inside(left))
-        return False
+    def holds_whole(self, table: NDArray[Any]) -> bool:
+        """Tell whether a table of integers is one of whole numbers, and not of floats."""
+        return int(table.max()) < _END
+
+    def passes(self, at: ast.AST, first: Expr, end: Expr, step: int) -> Expr:
+        """Return how many numbers `range(first, end, step)` has."""
+        zero, rest, size = (tree.Literal("u32", number, at=at) for number in (0, abs(step) - 1, abs(step)))
+        span = tree.Binary("u32", "-", *((end, first) if step > 0 else (first, end)), at=at)
+        count: Expr = tree.Call("u32", "max", (span, zero), at=at)
+        if abs(step) > 1:
+            count = tree.Binary("u32", "//", tree.Binary("u32", "+", count, rest, at=at), size, at=at)
+        return count
+
+    # --- several values -----------------------------------------------------------------------------------------------
 
     def same(self, sides: Sequence[Expr]) -> tuple[str, tuple[Expr, ...]]:
         """Give several numbers or arrays one type of element, as numpy would. Whole literals stay untyped together."""
@@ -199,7 +242,7 @@ class Typer:
 
 
 def is_negative(value: Expr) -> bool:
-    """Tell whether an expression of whole literals has a negative one."""
+    """Tell whether an expression of untyped literals has a negative one, which only `released.py` leaves untyped."""
     return value.type == "whole" and any(
         part.type == "whole" and (isinstance(part, tree.Unary) or (isinstance(part, tree.Literal) and part.value < 0))
         for part in tree.inside(value)

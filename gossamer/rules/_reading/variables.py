@@ -190,20 +190,6 @@ def slice_ends(name: str) -> tuple[str, str]:
     return f"{name}_first#", f"{name}_end#"
 
 
-def differences(function: ast.FunctionDef) -> set[str]:
-    """Return the names that may be assigned the result of a subtraction."""
-    assignments = [n for n in ast.walk(function) if isinstance(n, ast.Assign | ast.AugAssign | ast.AnnAssign)]
-    found: set[str] = set()
-    while True:
-        before = len(found)
-        for statement in assignments:
-            parts = list(ast.walk(statement))
-            if any(isinstance(n, ast.Sub) or (isinstance(n, ast.Name) and n.id in found) for n in parts):
-                found |= {n.id for n in parts if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)}
-        if len(found) == before:
-            return found
-
-
 def _misfit(name: str, old: _Version, value: Expr) -> tuple[str, str]:
     what = f"is {type_name(form_of(value))}, but `{name}` is {_described(old)}"
     if is_array(value) and not old.form.rank:
