@@ -14,6 +14,7 @@ from gossamer._network import Channel
 from gossamer.experiment import Experiment, RulesPolicy, drains
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._faults import effects
+from gossamer.experiment._former_rules import may_differ_from_python
 from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._setup import sends_over_wifi
@@ -161,6 +162,11 @@ CORRECTIONS: Final = (
         "a new scaling was fitted under the first weights",
         lambda run: brings_scaling(run.experiment),
         changes_samples=True,
+    ),
+    Correction(
+        15,
+        "a rule could differ from Python in its whole numbers, old values, arrays by peer, gaps or negative fields",
+        lambda run: may_differ_from_python(run.experiment),
     ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)

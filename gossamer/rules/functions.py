@@ -14,7 +14,7 @@ _U32_END = 2**32
 
 def below(u: Any, n: Any) -> Any:
     """Map a random draw, taken modulo 2^32, to an integer x with 0 <= x < n (SPEC.md 2.2)."""
-    return np.uint32((int(u) % _U32_END * int(n)) >> 32)
+    return (int(u) % _U32_END * int(n)) >> 32
 
 
 def unit(u: Any) -> Any:
@@ -28,7 +28,7 @@ def mul_div(a: Any, b: Any, c: Any) -> Any:
         raise RulesFaultError("ZERO")
     if (found := int(a) * int(b) // int(c)) >= _U32_END:
         raise RulesFaultError("RANGE")
-    return np.uint32(found)
+    return found
 
 
 def exp(x: Any) -> Any:

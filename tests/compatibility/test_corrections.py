@@ -18,6 +18,7 @@ from gossamer.runs._recovering import weights_in_state
 from tests.compatibility.releases import run_released
 from tests.compatibility.test_stored import folder, needs, unpack  # noqa: F401
 from tests.messages import mentions
+from tests.rules.small_runs import rule, simulate
 
 FREE = "experiment.pace=free policy.name=dpsgd"
 BATTERY = "energy.battery_mah=5"
@@ -239,3 +240,20 @@ def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, t
     record.write_text(record.read_text().replace(f"[{table}]", f"[{table}]\n{limit}"))
     _, command = refusal(capsys, str(record), "--out", "old")
     assert main([*command, "--out", "new"]) == 0 and gs.load("new").experiment.experiment.pace == other
+
+
+@pytest.mark.parametrize(
+    ("body", "kind", "is_affected"),
+    [
+        ("self.w[0] = (self.node - 1) % self.nodes", "ring", True),
+        ("old = self.w; self.w = self.start; self.w += old", "ring", True),
+        ("self.pack(-1.0)", "ring", True),
+        ("self.w[0] = self.trust.sum()", "star", True),
+        ("self.w[0] = self.trust.sum()", "ring", False),
+        ("self.pack(1.0, self.w - self.start)", "ring", False),
+    ],
+)
+def test_only_rules_that_may_have_differed_from_python_are_corrected(body, kind, is_affected, tmp_path):
+    source = rule(tmp_path, f"class Mine(Rules):\n  trust = kept(f32, 1.0, 'peers')\n  def share(self): {body}")
+    experiment = simulate(source, tmp_path / "run", "numpy", topology={"kind": kind}).experiment
+    assert ("differ from Python" in named(corrections_since(14, Computed(experiment, "sim")))) == is_affected

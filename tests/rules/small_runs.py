@@ -9,7 +9,7 @@ from sklearn.datasets import load_iris
 
 import gossamer as gs
 
-HEAD = "import numpy as np\nfrom gossamer.rules import Rules, f32, kept, option, scratch, u32\n\n"
+HEAD = "import numpy as np\nfrom gossamer.rules import Rules, below, f32, kept, option, scratch, u32\n\n"
 SHARE = """
     def share(self):
         self.pack(1.0)

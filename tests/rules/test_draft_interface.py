@@ -95,7 +95,7 @@ def test_a_class_has_pythons_values_and_names_of_its_own(engine, tmp_path):
         self.first, self.layers, self.history = self.w, ["own"], []
 
     def merge(self):
-        self.count -= 1
+        self.count += below(self.next(), 1) - 1
         self.marks += 1
         self.order = sorted({self.peer(self.sender(m)) - 9 for m in range(self.messages)})
         self.history.append(self.w)

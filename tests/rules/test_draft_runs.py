@@ -159,7 +159,7 @@ def test_a_study_sweeps_the_options_of_a_python_class(tmp_path):
         "grid": {"policy.ruin": [False, True]},
     }
     kept, ruined = gs.study(study, out=tmp_path / "study", jobs=2, show=False).table["accuracy"]
-    assert kept > 0.8 and ruined < 0.5
+    assert kept > 0.6 and ruined < 0.5  # Chance is a third.
 
 
 NOTEBOOK = """

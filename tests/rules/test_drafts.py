@@ -46,6 +46,14 @@ def plain():
     """Return the outside oracle, whose nodes get the one-word `common_draw` of SPEC.md 14.3 for its seed."""
     oracle = SimpleNamespace(**runpy.run_path(str(outside("researcher/plain.py"))))
     oracle.Rules.common_draw = lambda self, key: int(rng.draws(1, Stream.COMMON_KEY, 0, 0, 4 * key + 2))
+
+    def in_order_of_arrival(node, name, value):
+        """Deliver as SPEC.md 7.6 says. The oracle sorts by id, and two traps pick a message by its position."""
+        if name == "waiting":
+            value = sorted(value, key=lambda message: (message[0] - node.round) % oracle.NODES)
+        vars(node)[name] = value
+
+    oracle.Rules.__setattr__ = in_order_of_arrival
     return oracle
 
 

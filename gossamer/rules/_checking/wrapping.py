@@ -9,7 +9,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._library import PACKAGES, installed_files
 from gossamer.rules._operations import Operation
 from gossamer.rules._reading.classes import ReadClass
-from gossamer.rules._table import KEYED, OF_DRAWS
+from gossamer.rules._table import KEYED, OF_DRAWS, PACKS, VERBS
 
 _AT_LEAST_ONE: Final = ("nodes", "rounds", "parameters", "layers", "batch")
 _LARGE: Final = 2**16
@@ -24,6 +24,17 @@ def may_have_wrapped(read: ReadClass) -> bool:
     then = read.hashed or read
     methods = (method for method in then.written if then.sources[method.name].file not in built_in)
     return any(_may_wrap(piece) for method in methods for piece in _unmasked(method))
+
+
+def may_pack_negative_field(read: ReadClass) -> bool:
+    """Tell whether a weight field is written with a minus sign. Receivers dropped a negative one."""
+    verbs = (piece for method in read.written for piece in tree.inside(method) if isinstance(piece, tree.Verb))
+    fields = (verb.arguments[len(VERBS[verb.name].ways[0]) - 1] for verb in verbs if verb.name in PACKS)
+    return any(
+        getattr(part, "op", "") == "-" or (isinstance(part, tree.Literal) and part.value < 0)
+        for field in fields
+        for part in tree.inside(field)
+    )
 
 
 def _unmasked(piece: tree.Piece) -> Iterator[tree.Piece]:

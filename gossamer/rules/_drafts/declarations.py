@@ -5,13 +5,11 @@ from __future__ import annotations
 import ast
 import inspect
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from difflib import get_close_matches
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Final
-
-import numpy as np
 
 from gossamer.rules._drafts.usage import Usage
 from gossamer.rules._reading.classes import is_the_nodes
@@ -40,8 +38,7 @@ class Declarations:
         """The options and fields, with those of a base class first."""
         names = dict.fromkeys(name for one in reversed(self.cls.__mro__) for name in vars(one))
         members = {name: inspect.getattr_static(self.cls, name) for name in names}
-        declared = {name: one for name, one in members.items() if isinstance(one, Declared)}
-        return {name: replace(one, type=np.float32) if one.type is float else one for name, one in declared.items()}
+        return {name: one for name, one in members.items() if isinstance(one, Declared)}
 
     @cached_property
     def entries(self) -> tuple[str, ...]:
