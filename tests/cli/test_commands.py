@@ -56,6 +56,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         experiment=experiment,
         warnings=(),
         recorded_warnings=(),
+        untranslated=(),
         notes=(),
         task=experiment.network.objective,
         placements={},

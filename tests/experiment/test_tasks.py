@@ -243,7 +243,7 @@ def test_targets_and_times_count_downwards() -> None:
 
 def write_study(grid: dict[str, Any]) -> None:
     head = {"name": "s", "experiment": "e.toml", "seeds": 2, "target": 70}
-    Path("s.toml").write_text(dump({"study": head, "grid": {f'"{key}"': values for key, values in grid.items()}}))
+    Path("s.toml").write_text(dump({"study": head, "grid": grid}))
 
 
 def test_a_study_has_one_metric() -> None:

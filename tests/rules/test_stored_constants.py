@@ -151,7 +151,7 @@ def test_a_copy_has_the_declarations_and_what_plans_read(tmp_path):
     assumes = tuple("lockstep".split())
     def most_messages(self):
         return count()"""
-    copy = only_read(copied(tmp_path, rules(above, inside)))
+    copy = only_read(copied(tmp_path, rules(above, inside).replace("pack(", "pack_part(0, ")))
     plan = copy.plan(copy.values({}, 1), **FACTS)
     assert (plan.parts, plan.kept, plan.messages, assumed_by(copy)) == (3, 36, 8, ("lockstep",))
     assert (copy.options[0].value, copy.options[0].high) == (1 / 3, 3)

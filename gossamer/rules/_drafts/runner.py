@@ -48,9 +48,7 @@ class Runner:
         access = self._access
         access.core = core
         try:
-            with np.errstate(
-                all="warn", under="ignore"
-            ):  # An engine may have changed numpy's defaults.
+            with np.errstate(all="warn", under="ignore"):  # An engine may have changed numpy's defaults.
                 self._prepare()
                 result = self._call(entry, given) if entry in self._declared.entries else None
                 self.metrics = {name: self._metric(name) for name in self._metrics}

@@ -19,7 +19,7 @@ from gossamer.rules._python.array_loops import ArrayLoop
 from gossamer.rules._python.translation import Translator
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.typer import Rewrites, python_name
-from gossamer.rules._table import FUNCTIONS
+from gossamer.rules._table import FUNCTIONS, Function
 from gossamer.rules.author import Rules, take_steps
 from gossamer.rules.errors import RulesFaultError
 
@@ -38,9 +38,13 @@ def _show(rules: Rules, call_print: Callable[[], None]) -> None:
         rules._state.steps = steps
 
 
+def _typed(function: Function) -> Callable[..., Any]:
+    return (lambda *given: np.uint32(function.python(*given))) if function.result == "u32" else function.python
+
+
 # No author can write the names with #.
 _SCOPE: Final[dict[str, Any]] = {
-    **{f"#{name}": function.python for name, function in FUNCTIONS.items()},
+    **{f"#{name}": _typed(function) for name, function in FUNCTIONS.items()},
     **{f"#whole {name}": function for name, function in whole.OPERATIONS.items()},
     "#u32": functions.to_u32,
     "#f32": np.float32,
