@@ -50,10 +50,10 @@ def open_place(
     faults. A caller that has the job's `workload` saves the place from working it out again.
     """
     from gossamer.twin_sim._batteries import with_batteries
-    from gossamer.twin_sim._repeating import Repeating
+    from gossamer.twin_sim._draft_place import DraftPlace
 
     place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
-    return Repeating(place, run_dir, tell) if job.untranslated and job.experiment.experiment.pace != "free" else place
+    return DraftPlace(place, job, run_dir, tell) if job.untranslated else place
 
 
 def _open(

@@ -12,6 +12,7 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.record import Run, read_run
+from gossamer.rules._drafts.live import with_live_classes
 from gossamer.runs._judging.runs import check_against_simulator
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs.bench import BenchRequest
@@ -73,7 +74,7 @@ def run(
         stop_at=stop_at,
         references=references,
     )
-    with placed(experiment, set, request) as whole:
+    with with_live_classes(), placed(experiment, set, request) as whole:
         watcher = choose(show)
         ending = run_experiment(whole, watcher)
     found = ending.read()

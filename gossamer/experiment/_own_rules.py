@@ -250,6 +250,8 @@ def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[O
     for key, value in section.own.items():
         if key not in own:
             where, what, mend = explain_unknown((name, key), [*own, *common], [], "key")
+            if isinstance(constant := getattr(program.read.cls, key, None), int | float):
+                mend = f"make it an option in the class: {key} = option({type(constant).__name__}, {constant})"
             wrong.append((where, what, _advice_on_baselines(short(source), key) or mend))
             continue
         try:

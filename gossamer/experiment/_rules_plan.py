@@ -55,9 +55,8 @@ def misplanned(experiment: Setup) -> Iterator[Finding]:
     peers_max = experiment.plan().peers_max
     for name in named:
         try:
-            problems = list(
-                mispacked(getattr(experiment, name).program.read, plan_of(experiment, name, peers_max).parts)
-            )
+            program, parts = getattr(experiment, name).program, plan_of(experiment, name, peers_max).parts
+            problems = list(mispacked(program.read, parts, program.needs.get("has_zero_gaps", False)))
         except RulesError as error:
             problems = list(error.problems)
         for problem in problems:

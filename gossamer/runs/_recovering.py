@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import cast
 
 from gossamer import native, twin_sim
 from gossamer._results.corrections import named
@@ -69,7 +70,9 @@ def weights_after(job: Job, rounds: int, engine: str, folder: Path) -> F32 | Non
     from gossamer.twin_sim.events import EventPlace
 
     with twin_sim.open_place(job, "sim", engine, folder) as place:
-        kept = place.keep_weights(lambda number: number == rounds - 1) if isinstance(place, EventPlace) else None
+        kept = None
+        if job.experiment.experiment.pace == "free":
+            kept = cast(EventPlace, place).keep_weights(lambda number: number == rounds - 1)
         for number in range(place.start(rounds), rounds):
             place.round(number)
         return kept(rounds - 1) if kept else place.weights()

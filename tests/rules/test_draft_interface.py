@@ -122,6 +122,73 @@ def test_an_init_is_not_lost_in_translation(tmp_path):
     assert simulate(rule(tmp_path, text), tmp_path / "run").weights(0)[0] == 7
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "class Mixin:\n def merge(self): self.w[0] = 7\nclass Mine(Mixin, Base): pass",
+        "class Mine(Base):\n merge = seven",
+        "class Mine(Base):\n if True:\n  def merge(self): self.w[0] = 7",
+        "class Mine(Base):\n def merge(self): self.w[0] = 1\nMine.merge = seven",
+        "class Mine(Base):\n def __init__(self): self.merge = lambda: seven(self)",
+    ],
+)
+def test_a_method_counts_however_the_class_got_it(text, tmp_path):
+    source = rule(tmp_path, f"def seven(node): node.w[0] = 7\nclass Base(Rules):{SHARE}{text}")
+    assert simulate(source, tmp_path / "run").weights(0)[0] == 7
+
+
+def test_super_gives_the_default_merge(tmp_path):
+    text = """
+    class Parent(Rules):
+        parts = 2
+
+        def share(self):
+            for place in range(self.peers):
+                self.pack_part(place, 1.0 + self.node)
+                self.send(place)
+
+        def message_weight(self, field):
+            return field
+
+        def own_weight(self, others):
+            return others / 2
+
+    class Mine(Parent):
+        def merge(self):
+            super().merge()
+    """
+    file = rule(tmp_path, text).removesuffix("Mine")
+    wanted, got = (weights_of(simulate(file + name, tmp_path / name)) for name in ("Parent", "Mine"))
+    assert np.allclose(got, wanted, rtol=0, atol=1e-6)
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize(("values", "gap"), [("self.w", 5), ("self.w + 1", 0)])
+def test_gaps_hold_the_weights_only_in_a_message_of_weights(values, gap, engine, tmp_path):
+    body = f"""
+    def share(self):
+        self.importance = np.arange(self.parameters)
+        self.rank()
+        self.pack_units(0, 0, 3, 1.0, {values})
+        self.send_all()
+
+    def merge(self):
+        self.w[0] = 5
+        self.w[1] = self.message(0)[0]
+    """
+    assert simulate(draft(tmp_path, body), tmp_path / "run", engine).weights(0)[1] == gap
+
+
+def test_a_misspelt_name_of_the_node_gets_a_warning(tmp_path):
+    run = simulate(draft(tmp_path, "def begin_round(self): self.lr = 0.1"), tmp_path / "run")
+    assert mentions(run.warnings, "nothing reads `lr`", "`rate`")
+
+
+def test_a_constant_that_is_set_like_an_option_is_told_how_to_become_one(tmp_path):
+    with pytest.raises(gs.ExperimentError, match=r"beta = option\(float, 0.5\)"):
+        simulate(draft(tmp_path, "beta = 0.5"), tmp_path / "run", policy={"beta": 0.1})
+
+
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
     text = """
@@ -151,6 +218,7 @@ def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
         ("def merge(self): self.round = 1", ["`round` is a built-in name"]),
         ("def merge(self): self.start += 1", ["self.start is read-only"]),
         ("def merge(self): self.w = self.w[1:]", ["`w` has the shape (43,)", "(42,)"]),
+        ("def merge(self): return self.w / 2", ["ignores what merge returns", "assign self.w"]),
         ("def merge(self): self.w = None", ["`w` takes real numbers"]),
         ("def merge(self): self.w = self.w * np.nan", ["mine.py:12", "NaN"]),
         ("def see_loss(self, loss): self.w[{0}.pop()] = 1", ["see_loss cannot set `w`"]),

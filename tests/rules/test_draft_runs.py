@@ -6,18 +6,19 @@ import os
 import signal
 import subprocess
 import sys
+from dataclasses import dataclass
 
 import numpy as np
 import pytest
 
 import gossamer as gs
 from gossamer.cli import main
+from gossamer.rules import Rules
 from tests.messages import mentions
 from tests.rules.small_runs import ENGINES, draft, simulate, tables, weights_of
 
 STATE = """
 import itertools
-np.random.seed(5)
 CALLS = itertools.count()
 """
 NOISY = """
@@ -66,9 +67,52 @@ def test_global_state_starts_anew_and_nodes_take_their_turns(tmp_path):
     assert all(np.array_equal(first, other) for other in others)
 
 
+def test_the_experiments_seed_seeds_global_generators_and_leaves_the_callers(tmp_path):
+    source = draft(tmp_path, "def merge(self): self.w[:2] = np.random.rand(), random.random()", "import random")
+    np.random.seed(3)
+    first, again, other = (
+        simulate(source, tmp_path / str(n), experiment={"seed": seed}).weights(0)[:2]
+        for n, seed in enumerate((1, 1, 2))
+    )
+    assert (first == again).all() and (first != other).all()
+    assert np.random.rand() == np.random.RandomState(3).rand()
+
+
+def test_a_log_that_stays_open_is_written(tmp_path):
+    body = "def merge(self): print(self.round, file=LOG)"
+    source = draft(tmp_path, body, f"LOG = open({str(tmp_path / 'log')!r}, 'a')")
+    subprocess.run([sys.executable, "-c", f"from tests.rules.small_runs import *; simulate({source!r}, 'run')"],
+                   cwd=tmp_path, env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}, check=True)  # fmt: skip
+    assert (tmp_path / "log").read_text().split() == sorted("0123" * 4)
+
+
+def test_a_class_from_a_program_shares_its_variables(tmp_path):
+    @dataclass
+    class Settings:
+        level: float = 7.0
+
+    class Logging:
+        def merge(self):
+            rounds.append(self.round)
+            self.w[0] = self.limit(settings.level, 5)
+
+    class Mine(Logging, Rules):
+        limit = staticmethod(max)
+
+    rounds, settings = [], Settings()
+    Mine.limit = staticmethod(min)
+    run = simulate(Mine, tmp_path / "run")
+    assert rounds == sorted([0, 1, 2, 3] * 4) and run.weights(0)[0] == 5
+    assert simulate(f"{run.folder / 'Mine.py'}:Mine", tmp_path / "copy").weights(0)[0] == 5
+
+
 def test_free_running_nodes_learn_together(tmp_path):
     merge = "def merge(self):\n    self.w = np.mean([self.w] + [self.message(m) for m in range(self.messages)], axis=0)"
-    run = simulate(draft(tmp_path, merge), tmp_path / "run", experiment={"pace": "free", "rounds": 40})
+    experiment, seen = tables(draft(tmp_path, merge), experiment={"pace": "free", "rounds": 40}), []
+    run = gs.run(
+        experiment, out=tmp_path / "run", callback=lambda evaluation: seen.append(evaluation.round), show=False
+    )
+    assert len(seen) == 10
     assert run.untranslated and run.columns["messages_merged"].sum() > 200
     assert np.ptp(weights_of(run), axis=0).max() < 0.1 and run.accuracy[-1].mean() > 0.6  # Chance is a third.
 
@@ -194,7 +238,8 @@ class Mine(Rules):
         self.w[:5] = MIXES["double"](fib(7)), len(self.recent), Entry().value, self.BIAS, rng.integers(1000)
 # %%
 Mine.BIAS = 5
-print(simulate(Mine, "run").weights(0)[:5].tolist())
+simulate(Mine, "run")
+print(simulate("run/Mine.py:Mine", "copy").weights(0)[:5].tolist())
 """
 
 

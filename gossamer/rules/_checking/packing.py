@@ -6,13 +6,12 @@ from collections.abc import Iterator
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._checking.sends import sparse_packs
-from gossamer.rules._layout import needs
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.errors import RulesProblem
 from gossamer.spec.constants import RULES_FAULTS
 
 
-def mispacked(read: ReadClass, parts: int) -> Iterator[RulesProblem]:
+def mispacked(read: ReadClass, parts: int, has_zero_gaps: bool) -> Iterator[RulesProblem]:
     """Yield the calls that would end a run with the fault WHOLE or GAPS."""
 
     def problem(method: str, verb: tree.Verb, fault: str) -> RulesProblem:
@@ -22,6 +21,6 @@ def mispacked(read: ReadClass, parts: int) -> Iterator[RulesProblem]:
     for method in read.methods if parts > 1 else ():
         verbs = (verb for verb in tree.inside(method) if isinstance(verb, tree.Verb) and verb.name == "pack")
         yield from (problem(method.name, verb, "WHOLE") for verb in verbs)
-    for name, verb, is_own in sparse_packs(read.methods) if needs(read)["has_zero_gaps"] else ():
+    for name, verb, is_own in sparse_packs(read.methods) if has_zero_gaps else ():
         if not is_own and (parts > 1 or verb.name == "pack_units"):
             yield problem(name, verb, "GAPS")

@@ -12,24 +12,28 @@ import sys
 import textwrap
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from enum import Enum
 from operator import attrgetter
 from types import FunctionType, ModuleType
 from typing import Any
 
 from gossamer.rules._as_file import _joined, _literal, _members
+from gossamer.rules._drafts.live import note_written
 from gossamer.rules._drafts.usage import functions_of
 from gossamer.rules._reading.values import is_constant
+from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem
 
 
-def draft_as_file(cls: type) -> str:
+def draft_as_file(cls: type[Rules]) -> str:
     """Return a file with the class, and the functions, classes, imports and present values that it names.
 
     Raises: RulesError if one of them cannot be written.
     """
     writer = _Writer(cls)
     writer.define(cls, {})
-    return _joined(list(writer.imports), writer.parts)
+    note_written(cls, text := _joined(list(writer.imports), writer.parts))
+    return text
 
 
 class _Writer:
@@ -62,6 +66,14 @@ class _Writer:
             self._name(name, scope[name], scope)
         self._named.add(value.__name__)
         self.parts.append(text + "".join(self._present_constants(value, node)))
+        for name, member in vars(value).items() if isinstance(value, type) else ():
+            function = member.__func__ if isinstance(member, staticmethod | classmethod) else member
+            is_foreign = (
+                inspect.isroutine(function) and callable(function) and inspect.unwrap(function) not in functions
+            )
+            if is_foreign and not name.startswith("_"):
+                kind = "" if member is function else type(member).__name__
+                self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', function, scope)})")
 
     def _present_constants(self, value: type | FunctionType, node: ast.AST) -> Iterator[str]:
         """Yield assignments for the numbers and texts of a class that differ from those in its text."""
@@ -119,6 +131,12 @@ class _Writer:
             return _literal(value)
         if type(value) in (list, tuple):
             return f"{type(value).__name__}([{', '.join(self._expression('', one, scope) for one in value)}])"
+        if type(value).__module__ in (self._cls.__module__, "__main__") and hasattr(value, "__dict__"):
+            kind = self._expression("", type(value), scope)
+            if isinstance(value, Enum):
+                return f"{kind}[{value.name!r}]"
+            members = self._expression("", vars(value), scope)
+            return f"(lambda made: vars(made).update({members}) or made)(object.__new__({kind}))"
         return self._pickled(name, value)
 
     def _lambda(self, function: FunctionType, scope: Mapping[str, Any]) -> str:

@@ -11,8 +11,7 @@ from functools import cached_property
 from types import FunctionType
 from typing import Any, Final
 
-from gossamer.rules._drafts.usage import Usage
-from gossamer.rules._reading.classes import is_the_nodes
+from gossamer.rules._drafts.usage import OF_DRAFTS, Usage
 from gossamer.rules._reading.texts import ClassText, problem_at
 from gossamer.rules._table import ENTRIES, FACTS, PACKS, PLANS, YIELDING
 from gossamer.rules.author import Rules
@@ -21,6 +20,11 @@ from gossamer.rules.errors import RulesProblem
 
 _OF_SCHEDULES: Final = ("begin_round", "see_gradient", "see_loss")
 _SIZES: Final = ("peers", "nodes", "parameters", "layers")
+_MEANT: Final = {
+    **dict.fromkeys(("w", "weights", "model", "params"), "w"),
+    **dict.fromkeys(("grad", "grads", "gradients"), "gradient"),
+    **dict.fromkeys(("lr", "learning_rate"), "rate"),
+}
 _SIZE_PARTS: Final = ast.Expression | ast.BinOp | ast.operator | ast.Constant | ast.Name | ast.Load
 
 
@@ -44,7 +48,8 @@ class Declarations:
     def entries(self) -> tuple[str, ...]:
         """The methods that the node calls."""
         helpers = YIELDING & {*self.usage.called_by_others, *(() if self.role == "policy" else ["merge"])}
-        return tuple(name for name in ENTRIES if callable(getattr(self.cls, name, None)) and name not in helpers)
+        defined = {name for name in ENTRIES if callable(getattr(self.cls, name, None))} | self.usage.assigned.keys()
+        return tuple(name for name in ENTRIES if name in defined and name not in helpers)
 
     def line_of(self, name: str) -> str:
         """Return the file and the line at which a member begins."""
@@ -55,13 +60,20 @@ class Declarations:
         """List what no form of the class could do."""
         return sorted({*self._of_members(), *self._of_entries(), *self._of_verbs()})
 
+    def warnings(self) -> Iterator[RulesProblem]:
+        """Yield the attributes that nothing reads, and whose names suggest that the node should."""
+        for name, (source, at) in self.usage.assigned.items():
+            meant = _MEANT.get(name.lower())
+            if meant and meant != name and name not in {*self.usage.mentioned, *self.fields}:
+                yield source.problem(at, f"nothing reads `{name}`, so it has no effect", f"did you mean `{meant}`?")
+
     def _wrong(self, name: str | None, what: str, mend: str) -> RulesProblem:
         return problem_at([self.text], name, what, mend)
 
     def _of_members(self) -> Iterator[RulesProblem]:
         members = {name: value for one in self.cls.__mro__ if one is not Rules for name, value in vars(one).items()}
         for name, value in members.items():
-            if name in (*FACTS, "w", "start") and is_the_nodes(name):
+            if name in (*FACTS, "w", "start") and name not in OF_DRAFTS:
                 yield self._wrong(name, f"`{name}` is already a built-in name of the node", "choose another name")
             elif isinstance(value, FunctionType) and name not in (*ENTRIES, *PLANS, *self.usage.mentioned):
                 near = get_close_matches(name, [*ENTRIES, *PLANS], 1, 0.8)
@@ -84,7 +96,7 @@ class Declarations:
         for name in self.entries:
             if name not in allowed:
                 yield self._wrong(name, f"a schedule has no `{name}`", "name the class in [policy]")
-            elif not _takes(self.cls, name, count := len(ENTRIES[name].arguments)):
+            elif hasattr(self.cls, name) and not _takes(self.cls, name, count := len(ENTRIES[name].arguments)):
                 yield self._wrong(name, "does not take the arguments that the node passes", f"take self and {count}")
         if not _takes(self.cls, "__init__", 0):
             mend = "give them defaults, or declare options such as beta = option(f32, 0.9)"

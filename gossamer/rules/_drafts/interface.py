@@ -148,6 +148,30 @@ def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, 
 class Interface(Rules):
     """The verbs of a draft. This class comes between the author's classes and `Rules`, which documents them."""
 
+    def _do_nothing(self, *given: Any) -> None:
+        pass
+
+    # `super()` finds these. A node calls only the methods that the author's classes define.
+    begin_round = see_gradient = see_loss = share = answer = heard = _do_nothing
+
+    def message_weight(self, field: Any) -> float:
+        return 1.0
+
+    def own_weight(self, others: Any) -> float:
+        return 1.0
+
+    def merge(self) -> None:
+        """Set each weight to the weighted mean of the node's own value and of those that arrived."""
+        total, weights, others = np.zeros(len(self.w)), np.zeros(len(self.w)), 0.0
+        for message in range(access_of(self).core.messages):
+            values = np.full(len(self.w), np.nan, np.float32)
+            weight = max(0.0, float(self.message_weight(Interface.read(self, message, values))))
+            total += weight * np.nan_to_num(values)
+            weights += weight * ~np.isnan(values)
+            others += weight
+        own = max(0.0, float(self.own_weight(np.float32(others))))
+        np.divide(total + own * self.w, weights + own, out=self.w, where=weights > 0, casting="same_kind")
+
     def largest_part(self) -> int:
         return access_of(self).core.largest_part()
 

@@ -5,23 +5,24 @@ from __future__ import annotations
 import ast
 import copy
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from types import FunctionType
 from typing import Any, Final, Self
 
 import numpy as np
 
 from gossamer.rules._drafts.declarations import Declarations
 from gossamer.rules._drafts.interface import with_interface
+from gossamer.rules._drafts.left_out import left_out
+from gossamer.rules._drafts.live import live_class
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_texts
 from gossamer.rules._drafts.usage import usage_of
 from gossamer.rules._layout import needs_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
-from gossamer.rules._reading.texts import ClassText, problem_at
+from gossamer.rules._reading.texts import ClassText
 from gossamer.rules._reading.without_running import is_trusted, trusting
 from gossamer.rules._table import ENTRIES, PLANS
 from gossamer.rules.author import Rules, State
@@ -32,7 +33,6 @@ from gossamer.rules.program import Option, Program, Role, hash_of, load_with
 from gossamer.spec.constants import RULES_FAULTS
 
 _UNLIMITED: Final = 2**62  # steps
-_CALLED_BY_PYTHON: Final = ("__init__", "__post_init__", "__setattr__", "__getattribute__")
 _DRAFTS: Final[dict[tuple[Path, str, int], Draft]] = {}
 _FOLDERS: Final[set[str]] = set()  # that were put on the import path
 
@@ -78,8 +78,8 @@ class Draft(Program):
 
     @cached_property
     def warnings(self) -> tuple[RulesProblem, ...]:
-        """None, since only the translator looks for them."""
-        return ()
+        """Attributes that look like misspelt names of the node."""
+        return tuple(self.declared.warnings())
 
     @cached_property
     def options(self) -> tuple[Option, ...]:
@@ -105,7 +105,7 @@ class Draft(Program):
     @cached_property
     def _class(self) -> type[Rules]:
         assert self.path is not None
-        return self._with_interface(class_of_run(self.path, self._text, self._class_name))
+        return self._with_interface(live_class(self._text) or class_of_run(self.path, self._text, self._class_name))
 
     def _with_interface(self, cls: type[Rules]) -> type[Rules]:
         arrays = [name for name, one in self.declared.fields.items() if one.home != "option" and one.size is not None]
@@ -195,21 +195,13 @@ def load_or_draft(
         except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
             raise refusal from None
         return _DRAFTS[key]
-    if may_run and translated.hash != recorded and (obstacles := list(_left_out(translated.read))):
+    if may_run and translated.hash != recorded and (obstacles := list(left_out(translated.read))):
         _DRAFTS[key] = Draft(path, name, text, role, obstacles)
         return _DRAFTS[key]
     if was_draft:
         what = f"{name} was recorded before it could be translated"
         return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")])
     return translated
-
-
-def _left_out(read: ReadClass) -> Iterator[RulesProblem]:
-    """Yield the methods that Python itself would call for an effect, and that a translation would miss."""
-    for name in _CALLED_BY_PYTHON:
-        method = getattr(read.cls, name, None)
-        if isinstance(method, FunctionType) and set(method.__code__.co_names) - {"super", name}:
-            yield problem_at(read.texts, name, f"`{name}` is not translated", "declare fields with kept(...) instead")
 
 
 def _again(path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> Draft:

@@ -58,7 +58,7 @@ class Runner:
         except Exception as error:
             where = f"node {core.node}, round {core.round}"
             said = f"{self._declared.cls.__name__}.{access.entry}\n{describe(error)}"
-            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, "correct it", said) from error
+            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, None, said) from error
         finally:
             access.arrays = {}
 
@@ -73,6 +73,8 @@ class Runner:
         access.entry = entry
         arguments = (np.float32(one) if kind == "f32" else int(one) for kind, one in zip(kinds, given, strict=True))
         result = getattr(self._draft, entry)(*arguments)
+        if ENTRIES[entry].result == "none" and isinstance(result, np.ndarray | np.floating | float):
+            raise InterfaceError(f"the node ignores what {entry} returns", None, "assign self.w, gradient or rate")
         changed = access.arrays.get("logit_gradient")
         if changed is not None and "backward" not in self._declared.usage.places:
             if not np.array_equal(changed, access.core.logit_gradient, equal_nan=True):

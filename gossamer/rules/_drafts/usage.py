@@ -26,6 +26,7 @@ from gossamer.rules.errors import Source
 
 MANY_PACKS: Final = 16  # What a call in a loop or a helper counts for.
 _OF_NODES: Final = frozenset({*FACTS, *ARRAYS, *VERBS})
+OF_DRAFTS: Final = YIELDING | {"floor", "first_rate", "success", "validation_loss"}  # facts that a draft may hide
 _LOOPS: Final = ast.For | ast.While | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _INSTALLED: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
@@ -39,7 +40,8 @@ class Usage:
     # The node's facts, arrays and verbs, each with its first mention; also "own values", "set samples" and the like.
     places: dict[str, Place] = field(default_factory=dict)
     hidden: set[str] = field(default_factory=set)  # the names of the node that the class has for its own purposes
-    mentioned: set[str] = field(default_factory=set)  # all attributes
+    mentioned: set[str] = field(default_factory=set)  # all attributes that are read
+    assigned: dict[str, Place] = field(default_factory=dict)  # the attributes of `self`
     called_by_others: set[str] = field(default_factory=set)  # the attributes of `self` in a method of another name
     packs: int = 0  # an estimate of the messages that a node packs in a round
 
@@ -110,7 +112,7 @@ class _Search:
             self._visit(*self._waiting.pop(0))
         usage = self._usage
         usage.hidden = {name for one in self._family for name in vars(one)} & _OF_NODES
-        usage.hidden |= (self._stored["__init__"] | self._stored["__post_init__"]) & YIELDING & _OF_NODES
+        usage.hidden |= (self._stored["__init__"] | self._stored["__post_init__"]) & OF_DRAFTS & _OF_NODES
         usage.hidden |= {name for names in self._stored.values() for name in names} & VERBS.keys()
         if "rank" in usage.hidden or "rank" not in {*self._of_self, *usage.places}:
             usage.hidden |= {name for names in self._stored.values() for name in names} & {"importance", "order"}
@@ -160,7 +162,8 @@ class _Search:
                     self._follow_member(name, with_parents=name == code.co_name)
             if not isinstance(n, ast.Attribute):
                 continue
-            usage.mentioned.add(n.attr)
+            is_stored = isinstance(n.ctx, ast.Store)
+            usage.mentioned |= set() if is_stored else {n.attr}
             root = _root(n)
             if isinstance(module := None if root in local else scope.get(root), ModuleType):
                 self._waiting += [(vars(module).get(n.attr), "nobody")] if is_authors(module) else []
@@ -170,9 +173,11 @@ class _Search:
             if is_self and owner == "other":
                 continue
             self._follow_member(n.attr, with_parents=root == "super" or (is_direct and root not in local))
-            if is_self and owner == "node":
-                usage.called_by_others |= {n.attr} - {code.co_name}
-                self._stored[code.co_name] |= {n.attr} if isinstance(n.ctx, ast.Store) else set()
+            if is_self and owner == "node" and is_stored:
+                usage.assigned.setdefault(n.attr, (source, n))
+                self._stored[code.co_name].add(n.attr)
+            elif is_self and owner == "node" and n.attr != code.co_name:
+                usage.called_by_others.add(n.attr)
             # Within the class, `self.history.start` is not the node's. Elsewhere, `self.node.start` may be.
             if is_direct or root == "super" or owner == "other":
                 places = usage.places if root == "super" else self._of_self

@@ -175,7 +175,7 @@ class ExpressionReader:
         if name in _GRADIENTS:
             return wrong(n, f"a node has no `{name}`", "did you mean `gradient`? see_gradient can use it")
         known = [*self._owner.members(), *FACTS, *ARRAYS]
-        fix = suggest(name, known, "declare it in the class: kept(u32), scratch(u32)")
+        fix = suggest(name, known, 'declare it in the class, as in kept(f32, 0.0, "parameters") or kept(int)')
         return wrong(n, f"a node has no `{name}`", fix)
 
     def _property(self, n: ast.Attribute, array: Expr) -> Expr:

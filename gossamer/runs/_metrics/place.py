@@ -74,9 +74,10 @@ class _Measured:
         self._parted = False  # the twin no longer has the nodes' weights
         self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()
         if self._head.pace == "free":  # nodes end a round at different times
+            from gossamer.twin_sim._draft_place import DraftPlace
             from gossamer.twin_sim.events import EventPlace
 
-            assert isinstance(place, EventPlace)
+            assert isinstance(place, EventPlace | DraftPlace)
             self._weights_after = place.keep_weights(self._is_evaluated)
 
     @property

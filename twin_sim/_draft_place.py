@@ -1,4 +1,4 @@
-"""Resume a simulation of drafts by repeating its rounds.
+"""Give a simulation of drafts repeatable random numbers, and resume it by repeating its rounds.
 
 A draft's state can be any Python object, also in global variables, and unpickling it would run code from a run's
 folder. Repeating restores all of it, and the recorded CRCs prove that.
@@ -6,25 +6,33 @@ folder. Repeating restores all of it, and the recorded CRCs prove that.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import gc
+import io
+import random
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.errors import RunError
+from gossamer.job import Job
 from gossamer.place import Place, Row, Tell
 from gossamer.record import is_run, read_run
 
+if TYPE_CHECKING:
+    from gossamer.twin_sim.events import EventPlace
 
-class Repeating:
+
+class DraftPlace:
     """A `gossamer.place.Place` around another, which saves no state."""
 
-    def __init__(self, place: Place, folder: Path, tell: Tell) -> None:
-        self._place, self._folder, self._tell = place, folder, tell
+    def __init__(self, place: Place, job: Job, folder: Path, tell: Tell) -> None:
+        self._place, self._head, self._folder, self._tell = place, job.experiment.experiment, folder, tell
 
     @property
     def facts(self) -> Mapping[str, Any]:
@@ -32,18 +40,24 @@ class Repeating:
         return self._place.facts
 
     def __enter__(self) -> Self:
+        self._callers_states = random.getstate(), np.random.get_state()
         self._place.__enter__()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        random.setstate(self._callers_states[0])
+        np.random.set_state(self._callers_states[1])
+        _flush_files()
         self._place.__exit__(kind, error, trace)
 
     def start(self, committed: int) -> int:
         """Repeat the recorded rounds. Raises RunError if one of them gives other weights."""
+        random.seed(self._head.seed)
+        np.random.seed(divmod(self._head.seed, 2**32))
         self._place.start(0)
-        if not committed or not is_run(self._folder):
+        if not committed or self._head.pace == "free" or not is_run(self._folder):
             return 0
         self._tell("progress", why=f"repeating {counted(committed, 'round')} to restore the state of the Python class")
         for number, crcs in enumerate(read_run(self._folder).columns["weights_crc"][:committed].tolist()):
@@ -58,9 +72,21 @@ class Repeating:
         """Run one round."""
         return self._place.round(r)
 
+    def keep_weights(self, wanted: Callable[[int], bool]) -> Callable[[int], NDArray[np.float32]]:
+        """Do what the place of free-running nodes does."""
+        return cast("EventPlace", self._place).keep_weights(wanted)
+
     def save(self) -> None:
         """Do nothing."""
 
     def weights(self) -> NDArray[np.float32] | None:
         """Return the weights [P, N]."""
         return self._place.weights()
+
+
+def _flush_files() -> None:
+    """Write out the logs that drafts have left open. Python loses their buffers when it collects cycles of objects."""
+    for one in gc.get_objects():
+        if type(one) in (io.TextIOWrapper, io.BufferedWriter):
+            with suppress(OSError, ValueError):  # It is closed, or cannot be written.
+                one.flush()
