@@ -21,6 +21,7 @@ from gossamer.spec.constants import RULES_FAULTS
 
 _FAULT_NAMES: Final = {number: name for name, (number, _) in RULES_FAULTS.items()}
 _MOST: Final = 2**32 - 1  # steps, and GS_RULES_LAST
+_AHEAD_VALUES: Final = 2**24  # of a node's messages
 
 Schedule = Callable[[int, Callable[[], Any]], Any]  # runs a node's call, and returns its result
 
@@ -71,6 +72,10 @@ class _Core(Rules):
 
     def read(self, message: Any, out: F32) -> Any:
         return self._do("read", message, *self._floats(out))
+
+    def whole_message(self, message: int) -> F32:
+        self.read(message, values := np.empty(self.view.parameters, np.float32))
+        return values
 
     def field(self, message: Any) -> Any:
         return self._do("field", message)
@@ -129,6 +134,8 @@ class DraftCalls:
         self._draft, self._values = draft.anew(), job.experiment.own_values(role)
         self._schedule, self._layers = schedule, layers_of(job.experiment.network, 0)
         self._seed, self._parts = job.experiment.experiment.seed, int(job.config["rules_parts"])
+        is_lossless = job.experiment.experiment.pace == "lockstep" and job.plan.leaves_frames_alone
+        self._reads_ahead = is_lossless and "message" in draft.uses and not draft.indexed and self._parts == 1
         self._nodes: dict[int, tuple[Runner, _Core]] = {}
         self._held: list[Any] = []  # what the table points to
 
@@ -161,6 +168,10 @@ class DraftCalls:
             core._state.next = 0
             if entry not in self._draft.declared.entries:  # So this node need not wait for its turn.
                 return None
+        if runner is not None and core is not None and entry == "merge" and self._reads_ahead:
+            core.view = view  # This thread decodes while the node before has its turn.
+            count = min(view.messages, _AHEAD_VALUES // view.parameters)
+            runner.offer(core.whole_message(index) for index in range(count))
         result = self._schedule(view.id, partial(self._call, entry, view, given))
         return float(result or 0) if ENTRIES[entry].result == "f32" else None
 

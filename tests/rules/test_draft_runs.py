@@ -70,10 +70,8 @@ def test_global_state_starts_anew_and_nodes_take_their_turns(tmp_path):
 def test_the_experiments_seed_seeds_global_generators_and_leaves_the_callers(tmp_path):
     source = draft(tmp_path, "def merge(self): self.w[:2] = np.random.rand(), random.random()", "import random")
     np.random.seed(3)
-    first, again, other = (
-        simulate(source, tmp_path / str(n), experiment={"seed": seed}).weights(0)[:2]
-        for n, seed in enumerate((1, 1, 2))
-    )
+    runs = (simulate(source, tmp_path / str(n), experiment={"seed": seed}) for n, seed in enumerate((1, 1, 2)))
+    first, again, other = (run.weights(0)[:2] for run in runs)
     assert (first == again).all() and (first != other).all()
     assert np.random.rand() == np.random.RandomState(3).rand()
 
@@ -109,9 +107,7 @@ def test_a_class_from_a_program_shares_its_variables(tmp_path):
 def test_free_running_nodes_learn_together(tmp_path):
     merge = "def merge(self):\n    self.w = np.mean([self.w] + [self.message(m) for m in range(self.messages)], axis=0)"
     experiment, seen = tables(draft(tmp_path, merge), experiment={"pace": "free", "rounds": 40}), []
-    run = gs.run(
-        experiment, out=tmp_path / "run", callback=lambda evaluation: seen.append(evaluation.round), show=False
-    )
+    run = gs.run(experiment, out=tmp_path / "run", callback=seen.append, show=False)
     assert len(seen) == 10
     assert run.untranslated and run.columns["messages_merged"].sum() > 200
     assert np.ptp(weights_of(run), axis=0).max() < 0.1 and run.accuracy[-1].mean() > 0.6  # Chance is a third.

@@ -68,10 +68,8 @@ class _Writer:
         self.parts.append(text + "".join(self._present_constants(value, node)))
         for name, member in vars(value).items() if isinstance(value, type) else ():
             function = member.__func__ if isinstance(member, staticmethod | classmethod) else member
-            is_foreign = (
-                inspect.isroutine(function) and callable(function) and inspect.unwrap(function) not in functions
-            )
-            if is_foreign and not name.startswith("_"):
+            is_routine = inspect.isroutine(function) and callable(function) and not name.startswith("_")
+            if is_routine and inspect.unwrap(function) not in functions:
                 kind = "" if member is function else type(member).__name__
                 self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', function, scope)})")
 
@@ -91,6 +89,8 @@ class _Writer:
         """Find a definition by the code in it. A class without any is looked for near the others."""
         codes = [inspect.unwrap(one).__code__ for one in functions]
         places = [(code.co_filename, code.co_firstlineno) for code in codes]
+        with suppress(OSError, TypeError):  # It is in no file.
+            places.append((inspect.getfile(value), inspect.getsourcelines(value)[1]))
         cells = [file for file, entry in linecache.cache.items() if len(entry) == 4 and entry[1] is None]
         for file, line in [*places, *((file, 0) for file in reversed([*cells, *self._files]))]:
             lines = linecache.getlines(file)

@@ -45,6 +45,7 @@ class Access:
         self.entry = "__init__"
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
+        self.decoded: dict[int, F32] = {}  # whole messages that the engine has read ahead for this call
         self._role, self._uses = role, uses
 
     def may(self, name: str) -> bool:
@@ -245,9 +246,11 @@ class Interface(Rules):
         access.require("message")
         if len(access.gaps) > 1:
             raise RulesFaultError("GAPS")
+        if (index := _whole(message, "MESSAGE")) in access.decoded:
+            return access.decoded.pop(index)
         access.write_back("w")
         values = np.zeros_like(access.core.w) if True in access.gaps else access.core.w.copy()
-        access.core.read(_whole(message, "MESSAGE"), values)
+        access.core.read(index, values)
         return values
 
     def field(self, message: Any) -> Any:

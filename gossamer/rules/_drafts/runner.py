@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import traceback
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -14,7 +14,7 @@ from gossamer.errors import CoreError
 from gossamer.rules._drafts.declarations import Declarations, length_of, names_in, sides_of
 from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
 from gossamer.rules._table import ENTRIES
-from gossamer.rules.author import Rules
+from gossamer.rules.author import F32, Rules
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesFaultError
 from gossamer.spec.constants import CORE_ERRORS
@@ -60,7 +60,11 @@ class Runner:
             said = f"{self._declared.cls.__name__}.{access.entry}\n{describe(error)}"
             raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, None, said) from error
         finally:
-            access.arrays = {}
+            access.arrays, access.decoded = {}, {}
+
+    def offer(self, messages: Iterable[F32]) -> None:
+        """Keep the first waiting messages for the next `merge`. They must have no gaps."""
+        self._access.decoded = dict(enumerate(messages))
 
     def planner(self, core: Rules) -> Rules:
         """Return the instance for the methods that plan memory, on a node that never runs."""
