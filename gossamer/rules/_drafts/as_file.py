@@ -67,11 +67,11 @@ class _Writer:
         self._named.add(value.__name__)
         self.parts.append(text + "".join(self._present_constants(value, node)))
         for name, member in vars(value).items() if isinstance(value, type) else ():
-            function = member.__func__ if isinstance(member, staticmethod | classmethod) else member
-            is_routine = inspect.isroutine(function) and callable(function) and not name.startswith("_")
-            if is_routine and inspect.unwrap(function) not in functions:
-                kind = "" if member is function else type(member).__name__
-                self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', function, scope)})")
+            method = member.__func__ if isinstance(member, staticmethod | classmethod) else member
+            is_routine = inspect.isroutine(method) and callable(method) and not name.startswith("_")
+            if is_routine and inspect.unwrap(method) not in functions:
+                kind = "" if member is method else type(member).__name__
+                self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', method, scope)})")
 
     def _present_constants(self, value: type | FunctionType, node: ast.AST) -> Iterator[str]:
         """Yield assignments for the numbers and texts of a class that differ from those in its text."""

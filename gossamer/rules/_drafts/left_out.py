@@ -41,7 +41,7 @@ def _definitions(read: ReadClass) -> Iterator[tuple[str, int, str]]:
         (body,) = (n.body for n in parsed if isinstance(n, ast.ClassDef) and n.lineno == text.node.lineno)
         for n in body:
             if isinstance(n, ast.FunctionDef):
-                yield text.file, min(one.lineno for one in (n, *n.decorator_list)), n.name
+                yield text.file, min([n.lineno, *(one.lineno for one in n.decorator_list)]), n.name
 
 
 def _place(method: Any, name: str) -> tuple[str, int, str] | None:
