@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -234,19 +234,16 @@ def _rules_name(cls: type) -> str:
 
 def _rules(cls: type, section: str) -> dict[str, bytes]:
     """Return the file of a class of rules. Raises GossamerError."""
-    from gossamer.rules import Rules, RulesError, as_file, load
+    from gossamer.rules import Rules, RulesError, as_file
     from gossamer.rules._drafts.as_file import draft_as_file
-    from gossamer.rules._drafts.left_out import left_out
-    from gossamer.rules.program import Role
 
     if section not in TAGS or not issubclass(cls, Rules):
         mend = "policy.name and schedule.policy take classes derived from gossamer.rules.Rules"
         raise GossamerError(f"{cls.__name__} is not a subclass of Rules", section, mend)
-    role: Role = "policy" if section == "policy" else "schedule"
-    text = None
-    with suppress(RulesError):  # Loading the file tells a draft from a class with mistakes.
-        text = None if any(left_out(load(cls, role=role).read)) else as_file(cls, role)
-    text = text or draft_as_file(cls)
+    try:
+        text = as_file(cls, "policy" if section == "policy" else "schedule")
+    except RulesError:  # Loading the file tells a draft from a class with mistakes.
+        text = draft_as_file(cls)
     return {f"{cls.__name__}.py": text.encode()}
 
 

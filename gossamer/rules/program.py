@@ -17,6 +17,7 @@ import numpy as np
 from gossamer.rules._arrays.statements import lower
 from gossamer.rules._c import classes as c_classes
 from gossamer.rules._checking.checks import check
+from gossamer.rules._checking.left_out import left_out
 from gossamer.rules._checking.sends import most_sends
 from gossamer.rules._checking.warnings import warnings_of
 from gossamer.rules._checking.writes import Writes
@@ -341,8 +342,12 @@ def load(source: str | type[Rules], folder: Path | str = ".", role: Role = "poli
     if isinstance(source, type):
         read = lower(read_class(source, {}, role))
         check(read)
-        return Program(read, role, source.__name__, None)
-    return load_with("", source, folder, role, run)
+        program = Program(read, role, source.__name__, None)
+    else:
+        program = load_with("", source, folder, role, run)
+    if problems := list(left_out(program.read)):
+        raise RulesError(problems)
+    return program
 
 
 def load_with(

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer.rules import RulesError, load
 from gossamer.rules.methods import METHODS
 from tests.conformance.random_experiments import RULES
 from tests.messages import mentions
@@ -135,6 +136,8 @@ def test_an_init_is_not_lost_in_translation(tmp_path):
 def test_a_method_counts_however_the_class_got_it(text, tmp_path):
     source = rule(tmp_path, f"def seven(node): node.w[0] = 7\nclass Base(Rules):{SHARE}{text}")
     assert simulate(source, tmp_path / "run").weights(0)[0] == 7
+    with pytest.raises(RulesError, match="plain `def`|not translated"):
+        load(source)
 
 
 def test_super_gives_the_default_merge(tmp_path):

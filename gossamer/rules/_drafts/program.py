@@ -12,9 +12,9 @@ from typing import Any, Final, Self
 
 import numpy as np
 
+from gossamer.rules._checking.left_out import left_out
 from gossamer.rules._drafts.declarations import Declarations
 from gossamer.rules._drafts.interface import with_interface
-from gossamer.rules._drafts.left_out import left_out
 from gossamer.rules._drafts.live import live_class
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_texts

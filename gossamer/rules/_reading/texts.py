@@ -95,9 +95,9 @@ def hidden_names(cls: type) -> Iterator[tuple[str, str]]:
 
 
 def _is_method(value: Any) -> bool:
-    if isinstance(value, staticmethod):  # It may also wrap a function that stands elsewhere.
-        return isinstance(value.__func__, FunctionType) and "." in value.__func__.__qualname__
-    return isinstance(value, FunctionType)
+    """Tell whether a member is a function, other than one that stands outside any class and was only assigned."""
+    function = value.__func__ if isinstance(value, staticmethod) else value
+    return isinstance(function, FunctionType) and "." in function.__qualname__
 
 
 def _class_in(text: str, name: str, line: int | None) -> ast.ClassDef | None:

@@ -81,6 +81,7 @@ def test_boards_train_with_the_loss_of_a_schedule(tmp_path: Path, capfd: pytest.
     ("method", "sets", "words"),
     [
         ("begin_round(self): self.samples = 3", [], ("sets samples", "remove")),
+        ("begin_round(self): self.seen = {1}", [], ("only the simulator can run Mine", "rules have no sets")),
         ("see_gradient(self): self.backward()", ["model.means=true", "model.layers=[17, 2]"], ("model.means",)),
     ],
 )
