@@ -8,6 +8,7 @@ import pytest
 import gossamer as gs
 from gossamer.rules import RulesError, load
 from gossamer.rules.methods import METHODS
+from gossamer.rules.program import load_with
 from tests.conformance.random_experiments import RULES
 from tests.messages import mentions
 from tests.rules.small_runs import ENGINES, SHARE, draft, rule, simulate, weights_of
@@ -55,6 +56,22 @@ def test_an_example_gives_the_same_weights_as_python(source, engine, tmp_path):
     file, name = source.split(":")
     parent = f"{(RULES / file).read_text('utf-8')}\nParent = {name}\n"
     assert_same_weights(str(RULES / source), parent, tmp_path, engine)
+
+
+DRAWS = """
+class Parent(Rules):
+    noise = scratch(f32, 5)
+
+    def merge(self):
+        self.common_draw(self.round - 9, 2, self.noise)
+        self.w[:5] += self.noise
+        self.w[5] = self.common_draw(self.round) % 7 + self.normal()
+"""
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_draws_are_those_of_the_translated_class(engine, tmp_path):
+    assert_same_weights(rule(tmp_path, DRAWS + UNTRANSLATED, "Parent"), DRAWS, tmp_path, engine)
 
 
 LOSS = """
@@ -120,7 +137,10 @@ def test_an_init_is_not_lost_in_translation(tmp_path):
         def merge(self):
             self.w[0] = self.level
     """
-    assert simulate(rule(tmp_path, text), tmp_path / "run").weights(0)[0] == 7
+    source = rule(tmp_path, text)
+    assert simulate(source, tmp_path / "run").weights(0)[0] == 7
+    recorded = f"{load_with('', source, '.', 'policy', True).hash:08x}"  # A run that was translated stays as it was.
+    assert not simulate(source, tmp_path / "earlier", "numpy", policy={"hash": recorded}).untranslated
 
 
 @pytest.mark.parametrize(
