@@ -99,6 +99,7 @@ PACKAGES = {
     "gossamer.runs._metrics": "numpy",
     "gossamer.runs._reference_work": "numpy",
     "gossamer.runs._ray": "ray",
+    "gossamer.runs.porting": "numpy",
     "gossamer.spec": "numpy",
     "gossamer.toolchain._esptool_child": "esptool",
     "gossamer.track": "mlflow numpy",
@@ -123,6 +124,7 @@ PACKAGES = {
     "twin_emu._containers._docker": "docker requests",
     "twin_emu._machines.virtual": "",
     "twin_sim": "numpy",
+    "twin_sim._draft_calls": "cffi numpy",
 }
 # What conda's Python lacks: it was built with an older C library than it runs with.
 LACKING = {"os.memfd_create", "os.pidfd_open", "os.copy_file_range", "os.P_PIDFD", "signal.pidfd_send_signal"}

@@ -142,7 +142,7 @@ def test_slices_that_follow_the_advice_are_small(tmp_path):
         ({"policy": {"fifo": 7}}, 7),
         ({"experiment": {"pace": "free"}}, 6),
         ({"experiment": {"pace": "free"}, "policy": {"fifo": 5}}, 5),
-        ({"experiment": {"nodes": 30}, "everybody": True}, 20),
+        ({"experiment": {"nodes": 30}, "everybody": True}, 29),
         ({"experiment": {"nodes": 8}, "topology": {"kind": "exponential"}}, 3 + 3),
         ({"topology": {"kind": "file", "directed": True, "links": [[1, 0], [2, 0], [3, 0], [0, 1]]}}, 3 + 1),
         ({"schedule": {"policy": f"{ARRAYS}:Clipped"}}, 3),

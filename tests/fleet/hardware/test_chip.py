@@ -71,11 +71,15 @@ def plan(project, monkeypatch):
     return set_plan
 
 
-def qemu_options():
+def qemu_commands():
     gs.try_fleet("fleet.toml", "chip", seconds=1, out="tried")
-    options = " ".join(json.loads(Path("tried/0/arguments.json").read_text()))
+    commands = [json.loads(Path(f"tried/{board}/arguments.json").read_text()) for board in (0, 1)]
     shutil.rmtree("tried")  # The mock's own files would stop the next try.
-    return options
+    return commands
+
+
+def qemu_options():
+    return " ".join(qemu_commands()[0])
 
 
 def failure(capsys, *options):
@@ -193,9 +197,7 @@ def test_an_application_that_only_esp_idf_builds_runs_uncompared(plan, capsys):
 
 @pytest.mark.long
 def test_each_board_has_a_seed_of_its_own(plan):
-    qemu_options()
-    commands = [json.loads(Path(f"tried/{board}/arguments.json").read_text()) for board in (0, 1)]
-    assert len({command[command.index("-seed") + 1] for command in commands}) == 2
+    assert len({command[command.index("-seed") + 1] for command in qemu_commands()}) == 2
 
 
 @pytest.mark.long

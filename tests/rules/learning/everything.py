@@ -31,7 +31,7 @@ class Everything(Rules):
         self.scale(numbers, 0.5)
 
     def count(self, counts: Array[u16], place: u32) -> u32:
-        counts[place] += 40000
+        counts[place] = (counts[place] + 40000) & 0xFFFF
         return counts[place]
 
     def begin_round(self):
@@ -71,7 +71,7 @@ class Everything(Rules):
             for i in range(self.parameters):
                 self.w[i] += share * (self.values[i] - self.start[i])
             count = self.count(self.heard_from, self.sender(m))
-            self.checksum = 31 * self.checksum + self.peer(self.sender(m)) + count
+            self.checksum = (31 * self.checksum + self.peer(self.sender(m)) + count) & 0xFFFFFFFF
         self.loss += self.validate()
         self.length = self.norm(self.w, 0, self.parameters)
 

@@ -19,9 +19,9 @@ class Robust(Rules):
         self.send_all()
 
     def merge(self):
-        count = self.messages + 1
+        count = min(self.messages, self.peers) + 1  # A free-running peer may have sent several.
         self.models[0] = self.w
-        for m in range(self.messages):
+        for m in range(count - 1):
             self.models[m + 1] = self.message(m)
         step = np.median(self.models[:count], axis=0) - self.w
         spread = ((self.models[:count] - self.w) ** 2).mean(axis=0) ** 0.75
