@@ -26,7 +26,7 @@ def replay_run(folder: Path, overrides: Sequence[str] = (), seeds: int | None = 
         raise RunError("is a fleet's", str(folder), "give it to `gossamer fleet replay`")
     if not run.in_real_time:
         mend = "run its experiment.toml --on sim, and compare the two"
-        raise RunError("needs no replay: its experiment gives bit-identical results every time", str(folder), mend)
+        raise RunError("needs no replay: its results do not depend on timing", str(folder), mend)
     if not run.rounds:
         raise RunError("no round was recorded", str(folder), "run it again")
     if run.privacy is not None and not run.privacy["repeatable"]:

@@ -60,6 +60,8 @@ def total(x):
     return low.sum() + high.sum() + k
 def at(x, k):
     return x[k], x * 2
+def tail(x):
+    return x[1:]
 def again(x):
     return again(x)
 other_name = norm
@@ -97,6 +99,7 @@ a, b, c, d = in_order(self.w); np.concatenate([a, b, [c, d]])
 g, sizes, mask = grid([self.w[0], self.w[3]]); np.concatenate([g[mask].sum(axis=0), sizes])
 i, self.b[i] = self.pair(); self.b
 low, high = self.extremes(self.a); k, u = self.tick(); [low, high, self.extremes(self.w)[1], k, u[0], len(u)]
+self.u[1] = 7; self.u[4] = 9; tail(self.u)
 self.fill(2); self.sort(); self.a + self.b
 a, b = self.both(self.w); self.scaled(a, factor=3) + Random.scaled(b)
 """.strip().split("\n")
@@ -104,6 +107,7 @@ REFUSED = [  # the case, the line that is refused, and a part of the message
     ("a, b = twice(self.w); a[1] = 0; b", "a[1] = 0", "shares its elements"),
     ("a, b = same(self.w * 2); a[1] = 0; b", "a[1] = 0", "shares its elements"),
     ("a, b = same(self.w); self.w[1] = 0; b", "self.w[1] = 0", "shares its elements"),
+    ("a = tail(self.u); a[1] = 5; self.u", "a[1] = 5", "shares its elements"),
     ("a, b = split(self.w, 1); a", "return x[:k].copy()", "does not return the 2 values"),
     ("a, b = count(1); self.w", "a, b = count(1)", "one value for each name"),
     ("again(self.w)", "def again(x)", "`again` calls itself"),

@@ -250,8 +250,7 @@ class MethodReader:
         if value is None or found is None:
             self._typer.wrong(n, f"does not return the {self._count} values that a caller unpacks", "write return a, b")
             return ()
-        values = [self._typer.to_number(one) if form_of(one).element == "u16" else one for one in found[1]]
-        results = [self._as_result(one, position) for position, one in enumerate(values)]
+        results = [self._as_result(one, position) for position, one in enumerate(found[1])]
         return (*found[0], tree.Return(self._typer.operation(value, "results", SEVERAL, *results), at=n))
 
     def _as_result(self, value: Expr, position: int = 0) -> Expr:
@@ -259,6 +258,8 @@ class MethodReader:
         typer = self._typer
         if value.type == "?":
             return value
+        if form_of(value).element == "u16":  # The caller's temporary has elements of 32 bits.
+            value = typer.to_number(value)
         if (returned := self._returned[position]) is None:
             returned = self._returned[position] = form_of(value := typer.typed(value))
         elif self._result == INFERRED and returned.type == "u32" and (value.type == "f32" or is_negative(value)):
