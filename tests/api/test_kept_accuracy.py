@@ -97,6 +97,13 @@ def test_a_run_gets_the_precision_that_it_needs(task: str) -> None:
 
 
 @pytest.mark.long
+def test_a_regression_without_error_is_not_lost_to_rounding() -> None:
+    exact = SKEWED[:, ::-1] - SKEWED
+    assert not gs.export(run({"x": SKEWED, "y": exact}, "regression"), out="c").warnings
+    assert outputs("c", SKEWED) == pytest.approx(exact, abs=1e-3)
+
+
+@pytest.mark.long
 def test_a_run_is_judged_on_its_test_samples_too() -> None:
     x = np.random.default_rng(0).uniform(0, 1, (200, 2)).astype(np.float32)
     y = (x[:, 0] > x[:, 1]).astype(int)

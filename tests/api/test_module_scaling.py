@@ -79,6 +79,18 @@ def test_a_trained_classifier_reads_a_file_unscaled(tmp_path):
     assert done.predict(X, 0, outputs=True) == pytest.approx(answers(net), abs=0.01)
 
 
+@pytest.mark.parametrize("divisor", [1, 255])
+def test_a_trained_classifier_gets_bytes_as_it_learned_them(divisor, tmp_path):
+    x = IMAGES.reshape(60, -1)
+    net = nn.Linear(32, 2)
+    net.weight.data = torch.zeros(2, 32)
+    net.weight.data[1, 0] = divisor / 64
+    net.bias.data = torch.tensor([1.0, -1.0])  # Class 1 wins if the first byte is above 128.
+    data = {"x": x, "y": (x[:, 0] > 128).astype(int), "scaling": "bytes"}
+    done = run(tables(model={"layers": net}, data=data, task="classification"), tmp_path / "run")
+    assert done.predict(x, 0, outputs=True) == pytest.approx(answers(net, x / divisor), abs=1e-4)
+
+
 def test_trained_layers_under_a_new_head_read_unscaled_values(tmp_path):
     net = nn.Sequential(fitted().requires_grad_(False), nn.Linear(1, 2))
     np.savez(tmp_path / "d.npz", x=X, y=np.arange(len(X)) % 2)

@@ -91,6 +91,14 @@ def test_a_trained_classifier_without_its_scaling_is_refused():
         gs.check(experiment)
 
 
+def test_weights_that_answer_only_to_unscaled_values_are_refused():
+    x = np.random.default_rng(0).normal(1000, 50, (400, 1))
+    above_1010 = np.array([1, -1010, 1, 0.0])  # relu(x - 1010), which is 0 for all standardized values
+    experiment = tables(model={"layers": [1, 1, 1], "weights": above_1010}, data={"x": x, "y": x[:, 0] - 1010})
+    with pytest.raises(gs.ExperimentError, match=r"no model\.npz"):
+        gs.check(experiment)
+
+
 def test_a_stored_run_whose_first_weights_have_no_scaling_still_repeats(first, tmp_path):
     stored = run(tables(Y > 0, {"weights": first.weights(0)}, {"scaling": "standard"}), tmp_path / "run")
     assert_predict_alike(stored, run(stored.folder / "experiment.toml", tmp_path / "b", set={"data.scaling": "auto"}))
