@@ -74,6 +74,59 @@ def test_draws_are_those_of_the_translated_class(engine, tmp_path):
     assert_same_weights(rule(tmp_path, DRAWS + UNTRANSLATED, "Parent"), DRAWS, tmp_path, engine)
 
 
+DECLARED = """
+class Parent(Rules):
+    rows, counts = kept(f32, 0.0, ("peers", "parameters")), kept(f32, 0.0, "parameters")
+
+    def share(self):
+        self.rows = self.w
+        self.counts = self.w > 0
+        self.counts += self.w > 0.1
+        importance = self.importance
+        importance += np.abs(self.w)
+        self.rank()
+        top = self.order[:5]
+        importance[:] = 9 - np.abs(self.w)
+        self.rank()
+        self.w = self.rows[1] * self.counts / 2
+        self.w[top] = self.draw(-1) % 3
+"""
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_arrays_keep_their_shapes_types_and_views_as_in_the_translated_class(engine, tmp_path):
+    assert_same_weights(rule(tmp_path, DECLARED + UNTRANSLATED, "Parent"), DECLARED, tmp_path, engine)
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_values_that_do_not_fit_a_declared_array_replace_it(engine, tmp_path):
+    body = """
+    counts, log = kept(int, 1, 2), kept(f32, 0.0, 2)
+
+    def merge(self):
+        self.counts, self.log = self.counts / 2, np.append(self.log, 1)
+        self.w[:2] = self.counts[0], len(self.log)
+    """
+    assert simulate(draft(tmp_path, body), tmp_path / "run", engine).weights(0)[:2].tolist() == [1 / 16, 6]
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_a_node_reads_only_the_own_attributes_of_another(engine, tmp_path):
+    body = """
+    NODES = dict()
+
+    def begin_round(self):
+        self.NODES[self.node], self.number = self, self.node
+
+    def merge(self):
+        self.w[0] = np.sum([other.{} for other in self.NODES.values()])
+    """
+    assert simulate(draft(tmp_path, body.format("number")), tmp_path / "own", engine).weights(0)[0] == 6
+    for name in "w", "node":
+        with pytest.raises(gs.GossamerError, match="only in its own calls"):
+            simulate(draft(tmp_path, body.format(name)), tmp_path / name, engine)
+
+
 LOSS = """
 class Parent(Rules):
     def begin_round(self):
@@ -186,7 +239,7 @@ def test_super_gives_the_default_merge(tmp_path):
 
 
 @pytest.mark.parametrize("engine", ENGINES)
-@pytest.mark.parametrize(("values", "gap"), [("self.w", 5), ("self.w + 1", 0)])
+@pytest.mark.parametrize(("values", "gap"), [("self.w", 5), ("self.w[:]", 5), ("self.w + 1", 0)])
 def test_gaps_hold_the_weights_only_in_a_message_of_weights(values, gap, engine, tmp_path):
     body = f"""
     def share(self):
@@ -250,6 +303,7 @@ def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
         ("def share(self): self.rank(); self.start", ["`start` is no longer available"]),
         ("def share(self): self.order.sum()", ["call self.rank() first"]),
         ("def begin_round(self): self.local_steps = -1", ["`local_steps` cannot be -1"]),
+        ("k = kept(u32, metric=True)\ndef merge(self): self.k -= 1", ["the metric `k` cannot be -1"]),
         ("def see_gradient(self): self.logit_gradient *= 2", ["call self.backward()"]),
         ("def merge(self): getattr(self, 'sender')(0)", ["does not show that it will use `sender`"]),
     ],

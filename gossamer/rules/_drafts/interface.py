@@ -10,7 +10,6 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from numbers import Real
 from typing import Any, Final
 
 import numpy as np
@@ -37,16 +36,23 @@ class InterfaceError(GossamerError):
 class Access:
     """What one draft can reach of its node during the present call."""
 
-    core: Rules
-
     def __init__(self, role: str, uses: Collection[str], gaps: set[bool]) -> None:
         # For the parts that any node has packed so far: whether their gaps are zeros. A message does not say so.
         self.gaps = gaps
         self.entry = "__init__"
+        self.calling: Rules | None = None  # the core, during a call
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
         self.decoded: dict[int, F32] = {}  # whole messages that the engine has read ahead for this call
         self._role, self._uses = role, uses
+
+    @property
+    def core(self) -> Rules:
+        """The node. Between its calls, the engine is working on its memory."""
+        if self.calling is None:
+            mend = "let each node store what the others need, as in MODELS[self.node] = self.w"
+            raise InterfaceError("a node's built-in names can be used only in its own calls", None, mend)
+        return self.calling
 
     def may(self, name: str) -> bool:
         """Tell whether the present method may use something."""
@@ -137,7 +143,8 @@ def _as_floats(values: ArrayLike) -> Iterator[F32]:
 def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, has_gaps: bool = False) -> int:
     pack = access.verb(verb)
     access.write_back("w")
-    access.gaps |= {values is not None and values is not access.arrays.get("w")} if has_gaps else set()
+    if has_gaps:
+        access.gaps.add(values is not None and not np.may_share_memory(values, access.arrays.get("w", ())))
     *numbers, field = arguments
     if values is None:
         return int(pack(*numbers, np.float32(field)))
@@ -180,7 +187,7 @@ class Interface(Rules):
         return access_of(self).core.most_messages()
 
     def draw(self, index: Any) -> int:
-        return int(access_of(self).verb("draw")(_whole(index, "RANGE")))
+        return int(access_of(self).verb("draw")(operator.index(index) % 2**32))
 
     def next(self) -> int:
         return int(access_of(self).verb("next")())
@@ -268,7 +275,9 @@ class Interface(Rules):
         access.write_back("importance", "start")
         rank()
         access.has_ranked = True
-        access.forget("importance", "order", "start")
+        access.forget("start")
+        for name in access.arrays.keys() & {"importance", "order"}:  # As in a translated class, views of them follow.
+            access.arrays[name][:] = getattr(access.core, name)
 
     def pack(self, weight: Any, values: F32 | None = None) -> int:
         return _pack(access_of(self), "pack", weight, values=values)
@@ -340,12 +349,16 @@ class _DeclaredArray:
 
     def __set__(self, draft: Rules, value: Any) -> None:
         old = vars(draft)[self._name]
-        if isinstance(value, np.ndarray):
-            value = value if value is old else value.copy()
-        elif isinstance(value, Real | list) and isinstance(old, np.ndarray):
-            with suppress(ValueError, TypeError):  # Anything that does not fit stays what it is.
-                value = np.full(old.shape, value, old.dtype)
-        vars(draft)[self._name] = value
+        vars(draft)[self._name] = old if value is old else _like(old, value)
+
+
+def _like(old: Any, value: Any) -> Any:
+    """Return a copy of some values in the shape and type of an array. Anything that does not fit stays what it is."""
+    if isinstance(old, np.ndarray):
+        with suppress(ValueError, TypeError):
+            np.copyto(new := np.empty_like(old), value, "same_kind")
+            return new
+    return value.copy() if isinstance(value, np.ndarray) else value
 
 
 def _taken(name: str) -> InterfaceError:

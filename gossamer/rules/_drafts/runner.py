@@ -46,7 +46,7 @@ class Runner:
     def call(self, core: Rules, entry: str, *given: Any) -> np.float32 | None:
         """Call a method on this node, if the class defines it. Raises CoreError."""
         access = self._access
-        access.core = core
+        access.calling = core
         try:
             with np.errstate(all="warn", under="ignore"):  # An engine may have changed numpy's defaults.
                 self._prepare()
@@ -60,7 +60,7 @@ class Runner:
             said = f"{self._declared.cls.__name__}.{access.entry}\n{describe(error)}"
             raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, None, said) from error
         finally:
-            access.arrays, access.decoded = {}, {}
+            access.calling, access.arrays, access.decoded = None, {}, {}
 
     def offer(self, messages: Iterable[F32]) -> None:
         """Keep the first waiting messages for the next `merge`. They must have no gaps."""
@@ -68,7 +68,7 @@ class Runner:
 
     def planner(self, core: Rules) -> Rules:
         """Return the instance for the methods that plan memory, on a node that never runs."""
-        self._access.core = core
+        self._access.calling = core
         self._prepare()
         return self._draft
 
@@ -128,7 +128,11 @@ class Runner:
             vars(self._draft)[name] = np.full(shape, one.value, np.int64 if is_whole else one.type)
 
     def _metric(self, name: str) -> Any:
-        return metric_type(self._declared.fields[name])(np.asarray(getattr(self._draft, name)).item())
+        value = np.asarray(getattr(self._draft, name)).item()
+        try:
+            return metric_type(self._declared.fields[name])(value)
+        except OverflowError:
+            raise InterfaceError(f"the metric `{name}` cannot be {value}", None, "declare it with float") from None
 
 
 def metric_type(declared: Declared) -> Any:
