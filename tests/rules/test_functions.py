@@ -73,6 +73,8 @@ def sort(self):
     self.a[:] = np.sort(-self.a)
 def extremes(self, x):
     return x.min(), x.max()
+def noise(self):
+    return self.normal()
 def tick(self):
     self.k += 1
     return self.k, self.u
@@ -100,6 +102,7 @@ g, sizes, mask = grid([self.w[0], self.w[3]]); np.concatenate([g[mask].sum(axis=
 i, self.b[i] = self.pair(); self.b
 low, high = self.extremes(self.a); k, u = self.tick(); [low, high, self.extremes(self.w)[1], k, u[0], len(u)]
 self.u[1] = 7; self.u[4] = 9; tail(self.u)
+self.a[count(self.n) - 5] *= 3; self.a
 self.fill(2); self.sort(); self.a + self.b
 a, b = self.both(self.w); self.scaled(a, factor=3) + Random.scaled(b)
 """.strip().split("\n")
@@ -108,6 +111,7 @@ REFUSED = [  # the case, the line that is refused, and a part of the message
     ("a, b = same(self.w * 2); a[1] = 0; b", "a[1] = 0", "shares its elements"),
     ("a, b = same(self.w); self.w[1] = 0; b", "self.w[1] = 0", "shares its elements"),
     ("a = tail(self.u); a[1] = 5; self.u", "a[1] = 5", "shares its elements"),
+    ("self.w * (self.w.min() < self.noise() < 1)", "self.noise()", "would be called twice"),
     ("a, b = split(self.w, 1); a", "return x[:k].copy()", "does not return the 2 values"),
     ("a, b = count(1); self.w", "a, b = count(1)", "one value for each name"),
     ("again(self.w)", "def again(x)", "`again` calls itself"),

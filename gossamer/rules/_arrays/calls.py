@@ -39,7 +39,7 @@ def _made(frame: Frame, found: tree.Verb | tree.Helper, *, keeps_result: bool) -
 
 
 def _arguments(frame: Frame, written: tree.Verb | tree.Helper) -> tuple[Expr, ...]:
-    if is_call(written) and id(written) in frame.called:
+    if id(written) in frame.called and frame.effects.is_noticed(written):
         raise RefusedError(written.at, "would be called twice here", "assign its result to a name first")
     frame.called.add(id(written))
     values = [

@@ -88,11 +88,18 @@ class Effects:
 
     def __init__(self, methods: Sequence[tree.Method]) -> None:
         self._changing: set[str] = set()
+        self._noticed: set[str] = set()
         for method in methods:
             parts = list(tree.inside(method))
             views = {part.name for part in parts if isinstance(part, Bind) and is_shared(part.value)}
             if any(_is_write(part, views) or self._is_changing(part) for part in parts):
                 self._changing.add(method.name)
+            if method.name in self._changing or any(map(self.is_noticed, parts)):
+                self._noticed.add(method.name)
+
+    def is_noticed(self, piece: Piece) -> bool:
+        """Tell whether a piece is a call that changes, draws or sends something, so that it cannot be repeated."""
+        return piece.name in self._noticed if isinstance(piece, tree.Helper) else is_call(piece)
 
     def changes(self, *pieces: Piece) -> bool:
         """Tell whether any call within these pieces may."""
