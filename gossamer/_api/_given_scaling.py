@@ -83,6 +83,8 @@ class _Answers:
         return TrainedScaling(inputs, targets)
 
     def _takes_unscaled(self, x: F32) -> bool:
+        if self._relative_loss(x) < min(_CLEARLY, self._relative_loss(self._scaled)):
+            return True  # A new classifier can be accurate by luck, but rarely has a low loss.
         unscaled, scaled = self._error(x), self._error(self._scaled)
         if self._is_trained and self._job.interface().shift is not None:
             # The model cannot know a scaling that was fitted here, unless its answers show that it does.
@@ -107,6 +109,13 @@ class _Answers:
         counts = np.zeros((self._model.classes,) * 2)
         np.add.at(counts, (self._inference.predict(x, self._weights), self._y), 1)
         return float((len(x) - counts.max(axis=1).sum()) / (len(x) - counts.sum(axis=0).max()))
+
+    def _relative_loss(self, x: F32) -> float:
+        """Return a classifier's cross-entropy relative to that of the best constant answer, and 1 for other models."""
+        if self._model.task is not Task.CLASSIFICATION:
+            return 1.0
+        shares = np.unique(self._y, return_counts=True)[1] / len(self._y)
+        return float(self._inference.evaluate(x, self._y, self._weights)[0] / -(shares * np.log(shares)).sum())
 
     def _regression_errors(self, x: F32) -> tuple[float, float]:
         """Return the RMSE in spreads of the targets, if the outputs are in their units and if they are standardized."""

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from sklearn.datasets import load_breast_cancer
 
 import gossamer as gs
 from tests.models.test_trained_scaling import X, Y, run, tables
@@ -77,6 +78,20 @@ def test_a_trained_classifier_reads_a_file_unscaled(tmp_path):
     experiment = tables(model={"layers": net, "input": [1, 1, 10]}, task="classification")
     done = run(experiment | {"data": {"file": tmp_path / "d.npz"}}, tmp_path / "run")
     assert done.predict(X, 0, outputs=True) == pytest.approx(answers(net), abs=0.01)
+
+
+def test_a_briefly_trained_classifier_keeps_its_answers(tmp_path):
+    x, y = load_breast_cancer(return_X_y=True)
+    torch.manual_seed(1)
+    net = nn.Sequential(nn.Linear(30, 8), nn.ReLU(), nn.Linear(8, 2))
+    optimizer = torch.optim.Adam(net.parameters(), 0.005)
+    for _ in range(30):  # The biases still look drawn after so few steps, and 11 % of the answers are wrong.
+        optimizer.zero_grad()
+        nn.functional.cross_entropy(net(torch.tensor(x, dtype=torch.float32)), torch.tensor(y)).backward()
+        optimizer.step()
+    data = {"x": x, "y": y, "scaling": "standard"}
+    done = run(tables(model={"layers": net}, data=data, task="classification"), tmp_path / "run")
+    assert done.predict(x, 0, outputs=True) == pytest.approx(answers(net, x), abs=0.01)
 
 
 @pytest.mark.parametrize("divisor", [1, 255])
