@@ -1,4 +1,4 @@
-"""Give a simulation of drafts repeatable random numbers, and resume it by repeating its rounds.
+"""Give a simulation of drafts repeatable random numbers and fresh modules, and resume it by repeating its rounds.
 
 A draft's state can be any Python object, also in global variables, and unpickling it would run code from a run's
 folder. Repeating restores all of it, and the recorded CRCs prove that.
@@ -10,7 +10,7 @@ import gc
 import io
 import random
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, cast
@@ -18,11 +18,13 @@ from typing import TYPE_CHECKING, Any, Self, cast
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.code_copy import CodeCopy
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.place import Place, Row, Tell
 from gossamer.record import is_run, read_run
+from gossamer.rules._drafts.program import Draft
 
 if TYPE_CHECKING:
     from gossamer.twin_sim.events import EventPlace
@@ -33,6 +35,10 @@ class DraftPlace:
 
     def __init__(self, place: Place, job: Job, folder: Path, tell: Tell) -> None:
         self._place, self._head, self._folder, self._tell = place, job.experiment.experiment, folder, tell
+        programs = job.experiment.policy.program, job.experiment.schedule.program
+        copies = [one.code for one in programs if isinstance(one, Draft) and not one.is_live]
+        copies += [job.experiment.metrics.code()] if job.experiment.metrics.may_run else []
+        self._code, self._imports = CodeCopy.joined(copies), ExitStack()
 
     @property
     def facts(self) -> Mapping[str, Any]:
@@ -50,10 +56,13 @@ class DraftPlace:
         random.setstate(self._callers_states[0])
         np.random.set_state(self._callers_states[1])
         _flush_files()
+        self._imports.close()
         self._place.__exit__(kind, error, trace)
 
     def start(self, committed: int) -> int:
         """Repeat the recorded rounds. Raises RunError if one of them gives other weights."""
+        self._imports.close()
+        self._imports.enter_context(self._code.imported(anew=True))
         random.seed(self._head.seed)
         np.random.seed(divmod(self._head.seed, 2**32))
         self._place.start(0)

@@ -49,6 +49,9 @@ def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple
             given = out.resolve() / GIVEN
             writer = _Writer(given, _is_private(tables, [base, *drafts]))
             check_outputs([given / "study.toml"])
+            if writer.is_private and (samples := sorted(given.glob(f"*/{ARRAYS_FILE}"))):
+                what = "holds the samples of an earlier study, which the folder of a private study must not contain"
+                raise RunError(what, str(samples[0]), "choose another out or study.name, or delete this file")
             written = {**tables, "study": writer.table({"name": _NAME, **head}, base)}
             if "grid" in tables:
                 written["grid"] = writer.options(tables["grid"], base)

@@ -6,6 +6,7 @@ import hashlib
 import itertools
 import math
 import re
+import time
 import tomllib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -15,8 +16,9 @@ from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import BeforeValidator, Field, ValidationError
 
-from gossamer._study._copies import copy_files, in_mirror, with_copied_code
+from gossamer._study._copies import copy_files, draft_inputs, in_mirror, with_copied_code
 from gossamer._study._text import in_line
+from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (
     Experiment,
@@ -33,7 +35,6 @@ from gossamer.experiment import (
     locate,
     names_rules,
 )
-from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
 from gossamer.experiment._locate import quoting_advice
@@ -208,6 +209,7 @@ class Trial:
             text.update(Path(weights).read_bytes())
         if with_further_files:
             text.update(self._further_contents)
+        text.update(draft_inputs(self.experiment))
         if self.experiment.experiment.pace == "free":  # whose time is that of the cost table
             text.update(STANDARD.read_bytes())
             text.update(b"reading 3")  # Stored trials are named with these two strings.
@@ -232,6 +234,7 @@ class Study:
     metric: Metric = ACCURACY  # of all trials
     references: bool = True  # Whether they are wanted.
     validation: tuple[Trial, ...] = ()  # The candidates among the trials once more, scored on validation samples.
+    begun_ns: int = field(default_factory=time.time_ns, compare=False)
 
 
 def options_line(options: Options) -> str:

@@ -29,6 +29,7 @@ from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_w
 from gossamer._study._costs import Usage
 from gossamer._study._file import Trial, options_line
 from gossamer._study._text import in_csv
+from gossamer._util.code_copy import sha256_of
 from gossamer._util.files import whole_file
 from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of
@@ -74,6 +75,9 @@ class Outcome:
     # The common and the local scores that the PC measured for nodes that missed the last round, [2, N].
     last_scores: Values | None = field(default=None, kw_only=True)
     guarantee: Guarantee | None = field(default=None, kw_only=True)  # Only a private trial has one.
+    # The files that a draft's methods read, which a digest cannot foresee: each with its reader, then with its SHA-256.
+    readers: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    opened: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
 
     @classmethod
     def of(
@@ -294,6 +298,8 @@ class Cache:
         try:
             with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
                 check_format(arrays.get("format"), _FORMAT, path)
+                if any(sha256_of(Path(name)) != sha256 for name, sha256 in arrays.get("opened", ())):
+                    return None
                 revision = revision_of(arrays)
                 extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
                 later = {name: arrays.get(name) for name in _OPTIONAL}
@@ -329,6 +335,7 @@ class Cache:
                 arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
+                arrays |= {"opened": np.array(outcome.opened)} if outcome.opened else {}
                 arrays |= {} if outcome.constant is None else {"constant": np.array(outcome.constant)}
                 arrays |= {} if outcome.guarantee is None else {"guarantee": np.array(outcome.guarantee)}
                 arrays |= outcome.usage.arrays() if outcome.usage else {}

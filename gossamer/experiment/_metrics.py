@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, PrivateAttr
 
-from gossamer.experiment._code_copy import CodeCopy
+from gossamer._util.code_copy import CodeCopy
 from gossamer.experiment._editors import IN_FILE
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._own_rules import names_rules, split

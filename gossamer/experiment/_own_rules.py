@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Self
 
 from pydantic import AfterValidator, ConfigDict, Field, PrivateAttr
 
+from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import GossamerError, RunError
-from gossamer.experiment._code_copy import CodeCopy
 from gossamer.experiment._editors import IN_FILE
 from gossamer.experiment._explain import Finding, explain_unknown
 from gossamer.experiment._section import Section
@@ -95,6 +95,12 @@ class OwnRules(Section):
         section._copy = copy
         return section
 
+    @property
+    def code_copy(self) -> CodeCopy | None:
+        """The copy that it reads instead of its file, in a study."""
+        copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
+        return copy
+
     def only_read(self, folder: Path) -> Self:
         """Return the same section, whose file is found from a folder and never run."""
         section = self.model_copy()
@@ -107,13 +113,10 @@ class OwnRules(Section):
 
         may_run, recorded = self._only_read_in is None, int(self.hash or "0", 16)
         role: Role = "policy" if name == "policy" else "schedule"
-        copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
-        if copy is None:
+        if (copy := self.code_copy) is None:
             return load_or_draft(self._added(), source, self.folder, role, may_run, recorded)
         with copy.imported():
-            program = load_or_draft(
-                self._added(), source, self.folder, role, may_run, recorded, decode_source(copy.content)
-            )
+            program = load_or_draft(self._added(), source, self.folder, role, may_run, recorded, copy)
         if program.hash != recorded:
             fix = "save the modules that it imports, restart Python, and repeat the study"
             raise RunError("is another class in a new process than in the one that began the study", source, fix)

@@ -98,7 +98,7 @@ def before_trials(monkeypatch, action):
     def workers(*_):
         action()
         forget_imports()
-        for known in ("rules.program._FILES", "rules.program._LOADED", "experiment._code_copy._LOADED"):
+        for known in ("rules.program._FILES", "rules.program._LOADED", "_util.code_copy._LOADED"):
             monkeypatch.setattr(f"gossamer.{known}", {})
         return Here()
 
@@ -286,3 +286,12 @@ def test_a_private_study_leaves_no_samples_behind(where, monkeypatch):
     assert sorted(path.name for path in Path("out/given").rglob("*.*")) == ["experiment.toml", "weights.npy"]
     assert not list(Path("temporary").iterdir())
     assert set(modes) == {0o700} or os.name == "nt"
+
+
+def test_a_private_study_refuses_a_folder_that_holds_samples():
+    from_python(out="out")
+    (samples,) = Path("out/given").glob("*/data.npz")
+    with pytest.raises(gs.GossamerError, match=r"data\.npz: holds the samples of an earlier study"):
+        from_python(out="out", set={"train.dp_noise": 1.0})
+    samples.unlink()
+    assert not from_python(out="out", set={"train.dp_noise": 1.0}).failed

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import base64
 import inspect
+import io
 import linecache
 import pickle
 import symtable
@@ -19,7 +20,7 @@ from typing import Any
 
 from gossamer.rules._as_file import _joined, _literal, _members
 from gossamer.rules._drafts.live import note_written
-from gossamer.rules._drafts.usage import functions_of
+from gossamer.rules._drafts.usage import functions_of, is_authors
 from gossamer.rules._reading.values import is_constant
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import RulesError, RulesProblem
@@ -153,18 +154,30 @@ class _Writer:
         raise self._refusal("the source of a lambda cannot be found")
 
     def _pickled(self, name: str, value: Any) -> str:
+        pickler = _Pickler(file := io.BytesIO())
         try:
-            content = pickle.dumps(value)
+            pickler.dump(value)
         except Exception as error:
             raise self._refusal(f"`{name or type(value).__name__}` cannot be copied: {error}") from error
-        if b"__main__" in content:
+        if b"__main__" in (content := file.getvalue()):
             raise self._refusal(f"`{name or type(value).__name__}` holds an instance of a class from the notebook")
-        self.imports["import pickle"] = None
+        self.imports |= dict.fromkeys(f"import {module}" for module in ("pickle", *pickler.modules))
         return f'pickle.loads(base64.b64decode("{base64.b64encode(content).decode()}"))'
 
     def _refusal(self, what: str) -> RulesError:
         mend = "create it in the class's __init__, or put the class into a file"
         return RulesError([RulesProblem(self._cls.__name__, 0, 0, 0, "", what, mend)])
+
+
+class _Pickler(pickle.Pickler):
+    """Note the user's modules that a pickle needs. A study copies only those that the file is seen to import."""
+
+    modules: tuple[str, ...] = ()
+
+    def reducer_override(self, value: Any) -> Any:
+        if isinstance(value, type | FunctionType) and (module := sys.modules.get(value.__module__)):
+            self.modules += (value.__module__,) if is_authors(module) else ()
+        return NotImplemented
 
 
 def _found(module: str | None, dotted: str) -> Any:

@@ -6,22 +6,25 @@ import ast
 import copy
 import sys
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final, Self
 
 import numpy as np
 
+from gossamer._util.code_copy import CodeCopy
 from gossamer.rules._checking.left_out import left_out
 from gossamer.rules._drafts.declarations import Declarations
 from gossamer.rules._drafts.interface import with_interface
 from gossamer.rules._drafts.live import live_class
 from gossamer.rules._drafts.runner import Runner, metric_type
-from gossamer.rules._drafts.siblings import sibling_texts
+from gossamer.rules._drafts.siblings import sibling_names, sibling_texts
 from gossamer.rules._drafts.usage import usage_of
 from gossamer.rules._layout import needs_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
+from gossamer.rules._reading.imported import noting_files, state_of
 from gossamer.rules._reading.texts import ClassText
 from gossamer.rules._reading.without_running import is_trusted, trusting
 from gossamer.rules._table import ENTRIES, PLANS
@@ -33,20 +36,30 @@ from gossamer.rules.program import Option, Program, Role, hash_of, load_with
 from gossamer.spec.constants import RULES_FAULTS
 
 _UNLIMITED: Final = 2**62  # steps
-_DRAFTS: Final[dict[tuple[Path, str, int], Draft]] = {}
+_DRAFTS: Final[dict[tuple[Path, str, int, CodeCopy | None], Draft]] = {}
 _FOLDERS: Final[set[str]] = set()  # that were put on the import path
 
 
 class Draft(Program):
-    """A class that only the simulator can run. Its `read` holds nothing but the metrics, which a node reports."""
+    """A class that only the simulator can run. Its `read` holds nothing but the metrics, which a node reports.
 
-    def __init__(self, path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> None:
-        self._text, self._hash = text, draft_hash(path, name, text)
-        cls, source = class_of_run(path, text, name), Source.of(path.name, text)
+    It runs on `code`, a copy of the user's modules that it imports. That is a study's copy, or else made here.
+    """
+
+    def __init__(
+        self, path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem], code: CodeCopy | None
+    ) -> None:
+        self.code, self._text, source = code or _present_code(path, text), text, Source.of(path.name, text)
+        with self.code.imported(anew=True):
+            self._hash = draft_hash(path, name, text)
+            with noting_files() as self._opened:
+                cls = class_of_run(path, text, name)
+            usage = usage_of(cls, {str(path): text})
+        self._opened_state = state_of(self._opened)
+        self.code = code or self.code.with_opened(self._opened, path)
         classes = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.ClassDef) and n.name == cls.__name__]
         written = classes[-1] if classes else ast.parse(f"class {name}: ...").body[0]
         assert isinstance(written, ast.ClassDef)
-        usage = usage_of(cls, {str(path): text})
         self.declared = declared = Declarations(cls, role, usage, ClassText(source, {}, str(path), written))
         if mistakes := declared.mistakes():
             raise RulesError(mistakes)
@@ -55,6 +68,7 @@ class Draft(Program):
         super().__init__(ReadClass(cls, source, reported, {}, texts=(declared.text,)), role, f"{path}:{name}", path)
         self._class_name, self.obstacles = name, tuple(obstacles)
         self._gaps: set[bool] = set()
+        self.opened_later: set[str] = set()  # by its methods; the results of `anew` add to the same set
         self.entries = frozenset({*declared.entries, "begin_round"})  # The first round calls `__init__`.
         self.uses = frozenset(usage.places)
         self.needs = needs_of(self.uses, self.entries, "send_all" in self.uses and "send" not in self.uses)
@@ -63,7 +77,18 @@ class Draft(Program):
         self.sets_samples = "set samples" in self.uses
 
     def __reduce__(self) -> Any:
-        return _again, (self.path, self._class_name, self._text, self.role, self.obstacles)
+        return Draft, (self.path, self._class_name, self._text, self.role, self.obstacles, self.code)
+
+    @property
+    def is_live(self) -> bool:
+        """Whether the run calls a notebook's own class, which shares the notebook's modules."""
+        return live_class(self._text) is not None
+
+    def is_current(self) -> bool:
+        """Tell whether its modules, and the files that running them has read, are unchanged."""
+        assert self.path is not None
+        is_same = _present_code(self.path, self._text).modules == self.code.modules
+        return is_same and state_of(self._opened) == self._opened_state
 
     @cached_property
     def hash(self) -> int:
@@ -105,7 +130,9 @@ class Draft(Program):
     @cached_property
     def _class(self) -> type[Rules]:
         assert self.path is not None
-        return self._with_interface(live_class(self._text) or class_of_run(self.path, self._text, self._class_name))
+        with self.code.imported():  # A simulation that has started provides fresh modules.
+            cls = live_class(self._text) or class_of_run(self.path, self._text, self._class_name)
+        return self._with_interface(cls)
 
     def _with_interface(self, cls: type[Rules]) -> type[Rules]:
         arrays = [name for name, one in self.declared.fields.items() if one.home != "option" and one.size is not None]
@@ -113,7 +140,9 @@ class Draft(Program):
 
     def runner(self, values: Mapping[str, Any]) -> Runner:
         """Return one node's instance of the class."""
-        return Runner(self._class, self.declared, values, self._gaps)
+        runner = _NotingRunner(self._class, self.declared, values, self._gaps)
+        runner.opened = self.opened_later
+        return runner
 
     def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
         if state.parts > 1 and "pack" in self.uses:
@@ -126,7 +155,8 @@ class Draft(Program):
         cls = self.declared.cls
         if all(getattr(cls, name) is getattr(Rules, name) for name in PLANS):
             return core
-        return Runner(self._with_interface(cls), self.declared, values, set()).planner(core)
+        with self.code.imported(anew=True):
+            return Runner(self._with_interface(cls), self.declared, values, set()).planner(core)
 
     def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
         runner = self.runner(values)
@@ -144,6 +174,18 @@ class Draft(Program):
 
         return Node(type("Core", (Rules,), {name: method(name) for name in self.entries}), self.read, {}, facts, state,
                     self._blamed)  # fmt: skip
+
+
+class _NotingRunner(Runner):
+    """A runner that notes the files which the author's code reads."""
+
+    opened: set[str]
+
+    def call(self, core: Rules, entry: str, *given: Any) -> np.float32 | None:
+        with noting_files() as names:
+            result = super().call(core, entry, *given)
+        self.opened |= names
+        return result
 
 
 class _Planning(Rules):
@@ -166,24 +208,31 @@ def _option_type(declared: Declared) -> str:
 
 def draft_hash(path: Path, name: str, text: str) -> int:
     """Return the hash of a class as a draft, without running its file."""
-    return hash_of(repr(("draft", name, text.rstrip(), list(sibling_texts(path, text).values()))))
+    return hash_of(repr(("draft", name, [one.rstrip() for one in (text, *sibling_texts(path, text).values())])))
+
+
+def _present_code(path: Path, text: str) -> CodeCopy:
+    return replace(CodeCopy.of_content(text.encode(), sibling_names(path, text)), is_draft=True)
 
 
 def load_or_draft(
-    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, text: str | None = None
+    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, code: CodeCopy | None = None
 ) -> Program:
-    """Do what `load_with` does, but return a `Draft` for a class that is not translated, or was `recorded` as one."""
+    """Do what `load_with` does, but return a `Draft` for a class that is not translated, or was `recorded` as one.
+
+    A study's `code` stands for the file's contents.
+    """
     file, _, name = source.rpartition(":")
     path = (folder / file).resolve()
-    text = read_text(path, source) if text is None else text
-    key = path, role, draft_hash(path, name, text)
+    text = read_text(path, source) if code is None else code.text
+    key = path, role, draft_hash(path, name, text), code
     may_run, was_draft = run or is_trusted(path), recorded == key[2]
     if was_draft and not may_run:
         what = f"{name} runs as ordinary Python, and rule files in a run's or fleet's folder are only read"
         raise RulesError([RulesProblem(path.name, 0, 0, 0, "", what, trusting(path))])
     if may_run:
         _allow_imports(path, text)
-    if may_run and (known := _DRAFTS.get(key)) and (was_draft or not recorded):
+    if may_run and (known := _DRAFTS.get(key)) and (was_draft or not recorded) and (code or known.is_current()):
         return known
     try:
         translated = load_with(addition, source, folder, role, run, recorded, text)
@@ -191,22 +240,17 @@ def load_or_draft(
         if not may_run:
             raise
         try:
-            _DRAFTS[key] = Draft(path, name, text, role, refusal.problems)
+            _DRAFTS[key] = Draft(path, name, text, role, refusal.problems, code)
         except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
             raise refusal from None
         return _DRAFTS[key]
     if may_run and translated.hash != recorded and (obstacles := list(left_out(translated.read))):
-        _DRAFTS[key] = Draft(path, name, text, role, obstacles)
+        _DRAFTS[key] = Draft(path, name, text, role, obstacles, code)
         return _DRAFTS[key]
     if was_draft:
         what = f"{name} was recorded before it could be translated"
-        return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")])
+        return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")], code)
     return translated
-
-
-def _again(path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem]) -> Draft:
-    _allow_imports(path, text)
-    return Draft(path, name, text, role, obstacles)
 
 
 def _allow_imports(path: Path, text: str) -> None:

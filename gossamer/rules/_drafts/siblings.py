@@ -23,6 +23,12 @@ def sibling_texts(path: Path, text: str) -> dict[Path, str]:
     return dict(sorted(found.items()))
 
 
+def sibling_names(path: Path, text: str) -> list[str]:
+    """Return the dotted names of those modules."""
+    files = (file.relative_to(path.parent).with_suffix("") for file in sibling_texts(path, text))
+    return [".".join(file.parts).removesuffix(".__init__") for file in files]
+
+
 @cache
 def _imported_names(text: str) -> tuple[str, ...]:
     try:
@@ -31,4 +37,8 @@ def _imported_names(text: str) -> tuple[str, ...]:
         return ()
     names = [alias.name for one in statements if isinstance(one, ast.Import) for alias in one.names]
     names += [one.module for one in statements if isinstance(one, ast.ImportFrom) and one.module and not one.level]
-    return tuple({name.partition(".")[0] for name in names} - {"gossamer"})
+    for one in statements:
+        match one:
+            case ast.Call(func=ast.Name(id=called) | ast.Attribute(attr=called), args=[ast.Constant(str(name)), *_]):
+                names += [name] if called in ("import_module", "__import__") else []
+    return tuple(filter(str.isidentifier, {name.partition(".")[0] for name in names} - {"gossamer"}))

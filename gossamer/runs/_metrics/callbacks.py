@@ -42,9 +42,7 @@ def load_callback(section: MetricsSection) -> Callback | None:
         raise RunError(f"SyntaxError: {error.msg}", f"{error.filename}:{error.lineno}", "correct it") from error
     except (Exception, SystemExit) as error:
         raise RunError(_in_words(error), _line_in(str(file), error) or str(file), "correct it") from error
-    if changed := code.changed_files():
-        what = f"has changed since the study began, and {file.name} reads it"
-        raise RunError(what, changed[0], "restore it, or repeat the command to run all trials with its new contents")
+    code.check_unchanged(file.name)
     function: Callback | None = getattr(module, name, None)
     if not callable(function):
         raise RunError(f"there is no function {name!r}", str(file), f"define it: def {name}(view): ...")

@@ -68,7 +68,7 @@ class _Measured:
 
     def __init__(self, place: Place, twin: Place | None, job: Job, callbacks: Sequence[Callback], tell: Tell) -> None:
         self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
-        self._head = job.experiment.experiment
+        self._job, self._head = job, job.experiment.experiment
         self._inference = Inference(job)
         self._honest = _read_only(~liars(Settings.from_words(job.config)))
         self._parted = False  # the twin no longer has the nodes' weights
@@ -94,6 +94,10 @@ class _Measured:
 
     def start(self, committed: int) -> int:
         first = self._place.start(committed)
+        if self._job.untranslated and self._job.experiment.metrics.callback:
+            # The drafts' modules have just started anew. The callback's file runs again, so that it shares them.
+            again = callbacks_of(self._job.experiment, "sim")
+            self._callbacks = [*again, *self._callbacks[len(again) :]]
         if self._twin is not None:
             for number in range(self._twin.start(first), first):
                 self._twin.round(number)

@@ -8,11 +8,11 @@ from __future__ import annotations
 import ast
 import hashlib
 import linecache
-import runpy
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from importlib import invalidate_caches
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import decode_source, find_spec, resolve_name, spec_from_file_location
@@ -20,8 +20,10 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Final
 
+from gossamer.errors import RunError
+
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
-_LOADED: Final[dict[CodeCopy, dict[str, ModuleType]]] = {}  # Each module runs once per process, as with any import.
+_LOADED: Final[dict[CodeCopy, dict[str, ModuleType]]] = {}  # for the blocks that only read classes or check them
 
 
 @dataclass(frozen=True)
@@ -38,14 +40,19 @@ class CodeCopy:
     content: bytes
     modules: tuple[_Module, ...]
     opened: tuple[tuple[str, str], ...] = ()  # The path and SHA-256 of the other files that running it reads.
+    is_draft: bool = False
 
     @classmethod
     def of(cls, file: Path) -> CodeCopy:
         """Copy a file that has run in this process, and has thus made any changes to `sys.path`. Raises OSError."""
+        return cls.of_content(file.read_bytes())
+
+    @classmethod
+    def of_content(cls, content: bytes, further: Iterable[str] = ()) -> CodeCopy:
+        """Do what `of` does, and also copy the modules with these `further` names."""
         invalidate_caches()
-        content = file.read_bytes()
         modules: dict[str, _Module] = {}
-        waiting = _imports(content, "")
+        waiting = [*_imports(content, ""), *further]
         while waiting:
             for spec in _own_modules(waiting.pop()):
                 if spec.name not in modules:
@@ -56,38 +63,55 @@ class CodeCopy:
         return cls(content, tuple(modules[name] for name in sorted(modules)))
 
     @classmethod
-    def after_running(cls, file: Path) -> CodeCopy:
-        """Run and copy a file, and note what it reads in its own folder or the current one. Raises OSError."""
-        from gossamer.rules._reading.imported import noting_files
+    def joined(cls, copies: Iterable[CodeCopy]) -> CodeCopy:
+        """Return a copy with the modules of several. Raises RunError if two different ones have the same name."""
+        modules: dict[str, _Module] = {}
+        for module in (module for copy in copies for module in copy.modules):
+            if (other := modules.setdefault(module.name, module)).content != module.content:
+                raise RunError(f"has the same name as {other.path}, and the run needs both", module.path, "rename one")
+        return cls(b"", tuple(modules.values()))
 
-        _try_running(file)
-        copy = cls.of(file)
-        # Libraries are imported by now, so only the user's code opens files, whatever this process did before.
-        _LOADED.pop(copy, None)
-        with copy.imported(), noting_files() as names:
-            _try_running(file)
+    def with_opened(self, names: Iterable[str], file: Path) -> CodeCopy:
+        """Return the copy of a file with the user's files among those that running it has opened."""
+        return replace(self, opened=tuple((str(path), sha256_of(path)) for path in self.own_files(names, file)))
+
+    def own_files(self, names: Iterable[str], file: Path) -> list[Path]:
+        """Select the files in the folder of the copied file, the current one, and those of a draft's modules."""
+        folders = [file.parent, Path.cwd(), *(Path(one.path).resolve().parent for one in self.modules if self.is_draft)]
         paths = sorted({Path(name).resolve() for name in names})
-        own = (path for path in paths if path.is_relative_to(file.parent) or path.is_relative_to(Path.cwd()))
-        return replace(copy, opened=tuple((str(path), _sha256(path)) for path in own if path.is_file()))
+        return [path for path in paths if any(map(path.is_relative_to, folders)) and path.is_file()]
+
+    @property
+    def text(self) -> str:
+        """The file's text. That of a draft was decoded before it was copied, whatever its coding line says."""
+        return self.content.decode() if self.is_draft else decode_source(self.content)
 
     @property
     def further_files(self) -> dict[str, str]:
         """The SHA-256 of the modules and of the opened files, by path."""
         return {one.path: hashlib.sha256(one.content).hexdigest() for one in self.modules} | dict(self.opened)
 
-    def changed_files(self) -> list[str]:
-        """List the opened files that have other contents now."""
-        return [path for path, sha256 in self.opened if Path(path).is_file() and _sha256(Path(path)) != sha256]
+    def check_unchanged(self, reader: str) -> None:
+        """Raise RunError if an opened file has other contents now."""
+        for path, sha256 in self.opened:
+            if Path(path).is_file() and sha256_of(Path(path)) != sha256:
+                raise changed_error(path, reader)
 
     @contextmanager
-    def imported(self) -> Iterator[None]:
-        """Let imports in the block, and readers of source code, find the copies instead of the modules."""
-        if not self.modules:
+    def imported(self, *, anew: bool = False) -> Iterator[None]:
+        """Let imports in the block, and readers of source code, find the copies instead of the modules.
+
+        With `anew`, the modules run again, and their state ends with the block. Without it, the block shares the
+        modules of a surrounding one that has them all.
+        """
+        around = next((one.modules for one in sys.meta_path if isinstance(one, _Finder)), {})
+        if not self.modules or (not anew and all(around.get(one.name) == one for one in self.modules)):
             yield
             return
         finder = _Finder({module.name: module for module in self.modules})
         hidden = _take_modules(self.modules)
-        sys.modules.update(_LOADED.get(self, {}))
+        hidden_lines = {one.path: linecache.cache[one.path] for one in self.modules if one.path in linecache.cache}
+        sys.modules.update({} if anew else _LOADED.get(self, {}))
         sys.meta_path.insert(0, finder)
         for module in self.modules:  # An entry without a time is never compared with its file.
             with suppress(SyntaxError, UnicodeError):
@@ -97,10 +121,19 @@ class CodeCopy:
             yield
         finally:
             sys.meta_path.remove(finder)
-            _LOADED[self] = _take_modules(self.modules)
+            loaded = _take_modules(self.modules)
+            if not anew:
+                _LOADED[self] = loaded
             sys.modules.update(hidden)
             for module in self.modules:
                 linecache.cache.pop(module.path, None)
+            linecache.cache.update(hidden_lines)
+
+
+def changed_error(path: str, reader: str) -> RunError:
+    """Return the error of a trial whose code reads a file that was edited during the study."""
+    fix = "restore it, or repeat the command to run all trials with its new contents"
+    return RunError(f"has changed since the study began, and {reader} reads it", path, fix)
 
 
 @dataclass(eq=False)
@@ -137,7 +170,8 @@ def _with_packages(name: str) -> list[str]:
     return [".".join(parts[: end + 1]) for end in range(len(parts))]
 
 
-def _imports(content: bytes, package: str) -> list[str]:
+@lru_cache(256)
+def _imports(content: bytes, package: str) -> tuple[str, ...]:
     """List the names in a file's import statements, also those in functions. Some may be members of a module."""
     names = []
     with suppress(SyntaxError, ValueError, RecursionError):  # Running the file reports these.
@@ -148,7 +182,7 @@ def _imports(content: bytes, package: str) -> list[str]:
                 with suppress(ImportError):
                     module = resolve_name("." * node.level + (node.module or ""), package)
                     names += [f"{module}.{alias.name}" for alias in node.names]
-    return names
+    return tuple(names)
 
 
 def _own_modules(name: str) -> Iterator[ModuleSpec]:
@@ -170,11 +204,7 @@ def _own_modules(name: str) -> Iterator[ModuleSpec]:
             spec.name = child
 
 
-def _try_running(file: Path) -> None:
-    with suppress(Exception, SystemExit):  # Whoever needs the file's functions reports the error.
-        runpy.run_path(str(file))
-
-
-def _sha256(path: Path) -> str:
+def sha256_of(path: Path) -> str:
+    """Return the SHA-256 of a file. Raises OSError."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
