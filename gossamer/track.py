@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.standing import standing_scores
+from gossamer._util.files import sha256_of
 from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
@@ -223,6 +224,6 @@ def _mean(values: NDArray[np.float64]) -> NDArray[np.float64]:
 
 def _file_digest(path: Path) -> str:
     try:
-        return hashlib.sha256(path.read_bytes()).hexdigest()
+        return sha256_of(path)
     except OSError as error:
         raise GossamerError(f"cannot be read: {error.strerror}", str(path)) from error

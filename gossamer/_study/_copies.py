@@ -15,7 +15,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from gossamer._util.code_copy import CodeCopy, changed_error, sha256_of
+from gossamer._util.code_copy import CodeCopy, changed_error
+from gossamer._util.files import sha256_of
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import TAGS, Experiment, split
 from gossamer.experiment._data_source import fleet_source

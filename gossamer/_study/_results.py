@@ -29,8 +29,7 @@ from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_w
 from gossamer._study._costs import Usage
 from gossamer._study._file import Trial, options_line
 from gossamer._study._text import in_csv
-from gossamer._util.code_copy import sha256_of
-from gossamer._util.files import whole_file
+from gossamer._util.files import sha256_of, whole_file
 from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of
 from gossamer.errors import RunError

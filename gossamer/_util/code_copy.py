@@ -20,6 +20,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Final
 
+from gossamer._util.files import sha256_of
 from gossamer.errors import RunError
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
@@ -202,9 +203,3 @@ def _own_modules(name: str) -> Iterator[ModuleSpec]:
         # With the full name, the search for a package without `__init__.py` would need its parent to be imported.
         if (spec := PathFinder.find_spec(child.rpartition(".")[2], folders)) is not None:
             spec.name = child
-
-
-def sha256_of(path: Path) -> str:
-    """Return the SHA-256 of a file. Raises OSError."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()

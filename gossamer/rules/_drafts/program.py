@@ -140,9 +140,7 @@ class Draft(Program):
 
     def runner(self, values: Mapping[str, Any]) -> Runner:
         """Return one node's instance of the class."""
-        runner = _NotingRunner(self._class, self.declared, values, self._gaps)
-        runner.opened = self.opened_later
-        return runner
+        return Runner(self._class, self.declared, values, self._gaps, self.opened_later)
 
     def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
         if state.parts > 1 and "pack" in self.uses:
@@ -156,7 +154,7 @@ class Draft(Program):
         if all(getattr(cls, name) is getattr(Rules, name) for name in PLANS):
             return core
         with self.code.imported(anew=True):
-            return Runner(self._with_interface(cls), self.declared, values, set()).planner(core)
+            return Runner(self._with_interface(cls), self.declared, values, set(), set()).planner(core)
 
     def _node(self, values: Mapping[str, Any], facts: Mapping[str, int], state: State) -> Node:
         runner = self.runner(values)
@@ -174,18 +172,6 @@ class Draft(Program):
 
         return Node(type("Core", (Rules,), {name: method(name) for name in self.entries}), self.read, {}, facts, state,
                     self._blamed)  # fmt: skip
-
-
-class _NotingRunner(Runner):
-    """A runner that notes the files which the author's code reads."""
-
-    opened: set[str]
-
-    def call(self, core: Rules, entry: str, *given: Any) -> np.float32 | None:
-        with noting_files() as names:
-            result = super().call(core, entry, *given)
-        self.opened |= names
-        return result
 
 
 class _Planning(Rules):

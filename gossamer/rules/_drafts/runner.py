@@ -13,6 +13,7 @@ import numpy as np
 from gossamer.errors import CoreError
 from gossamer.rules._drafts.declarations import Declarations, length_of, names_in, sides_of
 from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
+from gossamer.rules._reading.imported import noting_files
 from gossamer.rules._table import ENTRIES
 from gossamer.rules.author import F32, Rules
 from gossamer.rules.declare import Declared
@@ -25,8 +26,11 @@ _OURS: Final = str(Path(__file__).parent)
 class Runner:
     """One node's instance of a draft. It is made in the node's first call, so that `__init__` can read the node."""
 
-    def __init__(self, cls: type[Rules], declared: Declarations, values: Mapping[str, Any], gaps: set[bool]) -> None:
+    def __init__(
+        self, cls: type[Rules], declared: Declarations, values: Mapping[str, Any], gaps: set[bool], opened: set[str]
+    ) -> None:
         self._declared, self._values = declared, values
+        self._opened = opened  # gets the files that the author's code reads
         self._access = Access(declared.role, declared.usage.places, gaps)
         self._draft = instance_of(cls, self._access)
         self._has_begun = False
@@ -48,10 +52,12 @@ class Runner:
         access = self._access
         access.calling = core
         try:
-            with np.errstate(all="warn", under="ignore"):  # An engine may have changed numpy's defaults.
+            # An engine may have changed numpy's defaults.
+            with np.errstate(all="warn", under="ignore"), noting_files() as names:
                 self._prepare()
                 result = self._call(entry, given) if entry in self._declared.entries else None
                 self.metrics = {name: self._metric(name) for name in self._metrics}
+                self._opened |= names
                 return result
         except CoreError:  # It is the schedule's, whose `see_gradient` runs within the policy's `compute`.
             raise
