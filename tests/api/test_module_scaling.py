@@ -134,6 +134,16 @@ def test_a_new_module_with_another_initialization_is_not_converted(tmp_path):
     assert done.predict(X, 0, outputs=True) == pytest.approx(expected, abs=1e-4)
 
 
+def test_a_new_classifier_gets_scaled_values_although_small_ones_give_a_lower_loss(tmp_path):
+    net = nn.Sequential(nn.Linear(10, 32), nn.ReLU(), nn.Linear(32, 2))
+    for layer in net[::2]:
+        nn.init.kaiming_normal_(layer.weight)
+    data = {"x": X / 1e4, "y": np.arange(len(X)) % 2, "scaling": "standard"}
+    done = run(tables(model={"layers": net}, data=data, task="classification"), tmp_path / "run")
+    assert done.weights(0)[:320] == pytest.approx(net[0].weight.detach().numpy().ravel())
+    assert done.predict(X / 1e4, 0, outputs=True).std(axis=0).min() > 0.3  # Unscaled, they would hardly vary.
+
+
 def convolution(padding):
     return nn.Sequential(nn.Conv2d(2, 4, 3, padding=padding, groups=2), nn.AdaptiveAvgPool2d(1), nn.Flatten())
 

@@ -80,6 +80,7 @@ def test_a_module_of_a_notebooks_class_counts(is_pickled, tmp_path):
     sys.path.insert(0, str(tmp_path))
     helper = importlib.import_module("own_helper")
     held = helper.Table() if is_pickled else helper
+    held.folder = tmp_path  # The pickle then also needs a module that is not the user's.
 
     class Mine(Rules):
         def merge(self):
@@ -105,6 +106,13 @@ def test_a_callbacks_modules_start_anew_in_each_trial():
     Path("own_helper.py").write_text(COUNTING)
     sys.path.insert(0, os.getcwd())
     Path("measure.py").write_text("from own_helper import CALLS\ndef measure(view): return {'first': next(CALLS)}")
+    assert firsts("dpsgd") == [0, 0]
+
+
+def test_a_callbacks_file_runs_once_in_a_trial_without_a_draft():
+    Path("own_helper.py").write_text(COUNTING)
+    sys.path.insert(0, os.getcwd())
+    Path("measure.py").write_text("from own_helper import CALLS\nN = next(CALLS)\nmeasure = lambda view: {'first': N}")
     assert firsts("dpsgd") == [0, 0]
 
 
