@@ -30,6 +30,7 @@ ROOT: Final = Path(__file__).resolve().parents[1]
 WORK: Final = Path(os.environ.get("GOSSAMER_SYSTEMS") or ROOT / "build/systems")
 TOOLS: Final = WORK / "tools"
 PROJECT: Final = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+VERSION: Final = (ROOT / ".python-version").read_text("utf-8").strip()
 PYTEST: Final = ("-m", "pytest", "-q", "-c", "pytest.ini", "--tb=short", "--durations=4", "-p", "no:cacheprovider")
 TEST_LIMIT_S: Final = 1800  # Emulated tests are slow, and share the processors with the other steps of CI.
 ZIG: Final = (str(TOOLS / "ziglang/zig"), "cc", "-fno-sanitize=undefined")  # as gossamer.native starts it
@@ -108,7 +109,7 @@ def fresh(name: str) -> Path:
 
 def install(home: Path, platform: str, conda: list[str], packages: Path, tags: list[str], more: list[str]) -> None:
     """Install a Python for another system, once, and then our wheel."""
-    pip = [sys.executable, "-m", "pip", "install", "-qq", "--target", packages, "--python-version", "3.11"]
+    pip = [sys.executable, "-m", "pip", "install", "-qq", "--target", packages, "--python-version", VERSION]
     if not (home / "whole").exists():
         call("micromamba", "create", "-y", "-q", "-p", home, "--platform", platform, "-c", "conda-forge", *conda)
         # pip evaluates markers for the system that it runs on.
@@ -145,7 +146,7 @@ def run_here(elsewhere: Path, chosen: str) -> None:
 def check_windows(reference: Future[None]) -> None:
     """Check conda-forge's Python for Windows under Wine."""
     home, zig = WORK / "windows", (*ZIG, "-target", "x86_64-windows-gnu")
-    install(home, "win-64", ["python=3.11"], home / "Lib/site-packages", ["win_amd64"], ["colorama"])
+    install(home, "win-64", [f"python={VERSION}"], home / "Lib/site-packages", ["win_amd64"], ["colorama"])
     wine = {"WINEPREFIX": str(WORK / "wine"), "WINEDEBUG": "-all", "LC_ALL": "C.UTF-8"}
     if not (home / "bcryptprimitives.dll").exists():
         call("wine", "winecfg", "-v", "win10", **wine, WINEDLLOVERRIDES="mscoree,mshtml=")
@@ -207,12 +208,13 @@ def compiling(compiler: tuple[str, ...], asked: Path) -> Iterator[None]:
 def check_arm(reference: Future[None]) -> None:
     """Check conda-forge's Python for 64-bit Arm under QEMU, with Debian's cross-compiler."""
     home, tags = WORK / "arm", [f"manylinux{tag}_aarch64" for tag in ("2014", "_2_26", "_2_27", "_2_28")]
-    install(home, "linux-aarch64", ["python=3.11"], packages := home / "lib/python3.11/site-packages", tags, [])
+    packages = home / f"lib/python{VERSION}/site-packages"
+    install(home, "linux-aarch64", [f"python={VERSION}"], packages, tags, [])
     compileall.compile_dir(packages, rx=re.compile(r"site-packages/.*/tests/"), quiet=2)  # which is slow in QEMU
     qemu = "qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu"  # a Raspberry Pi 4's processor
     python, compiler, programs = home / "bin/python-in-qemu", home / "bin/cc-for-qemu", home / "programs"
     programs.mkdir(exist_ok=True)
-    python.write_text(f'#!/bin/sh\nexec {qemu} -0 "$0" {shlex.quote(str(home))}/bin/python3.11 "$@"\n', "utf-8")
+    python.write_text(f'#!/bin/sh\nexec {qemu} -0 "$0" {shlex.quote(str(home))}/bin/python{VERSION} "$@"\n', "utf-8")
     compiler.write_text(ARM_CC.format(qemu=qemu, programs=shlex.quote(str(programs))), "utf-8")
     for script in python, compiler:
         script.chmod(0o755)

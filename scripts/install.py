@@ -1,7 +1,7 @@
 """Install packages for the Python that runs this script: python scripts/install.py [--tested] ARGUMENTS-OF-PIP-INSTALL.
 
-With --tested, it installs the versions in pins.txt. It takes the newest ones instead if the variable NEWEST is set, if
-this Python is newer than those that were tested, or if the tested versions cannot be installed.
+With --tested, it installs the versions in pins.txt. It takes the newest ones instead if the variable NEWEST is set, or
+if the tested versions cannot be installed.
 
 uv installs several times as fast as pip, but ignores pip's configuration, and so would bypass a private index.
 This script passes that configuration on. It uses pip itself if a setting has no equivalent, if uv is missing or fails,
@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import Final
 
 PINS: Final = Path(__file__).resolve().with_name("pins.txt")
-NEWEST_TESTED_PYTHON: Final = (3, 14)
 PIP: Final = (sys.executable, "-m", "pip")
 UV: Final = (sys.executable, "-m", "uv", "pip")
 # Each setting of pip, with uv's variable and the separator of its values. Unlike arguments, variables do not show
@@ -106,12 +105,9 @@ def main() -> int:
     arguments = [argument for argument in sys.argv[1:] if argument != "--tested"]
     settings = pip_settings()
     if "--tested" in sys.argv and not os.environ.get("NEWEST"):
-        if sys.version_info[:2] > NEWEST_TESTED_PYTHON:
-            reason = f"Gossamer has not been tested with Python {sys.version_info.major}.{sys.version_info.minor}"
-        elif install(arguments, settings, PINS) == 0:
+        if install(arguments, settings, PINS) == 0:
             return 0
-        else:
-            reason = "the tested versions could not be installed (see above)"
+        reason = "the tested versions could not be installed (see above)"
         print(f"setup: {reason}; trying the newest versions, which are untested", flush=True)
     return install(arguments, settings)
 

@@ -96,7 +96,7 @@ def sample(runner: int) -> Sample | None:
     try:
         files, threads = (len(list(Path(f"/proc/{runner}/{what}").iterdir())) for what in ("fd", "task"))
         return Sample(resident_mib(runner), files, threads, sum(map(resident_mib, descendants(runner))))
-    except (OSError, StopIteration):
+    except OSError, StopIteration:
         return None
 
 

@@ -46,7 +46,10 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: python3 scripts/tasks.py test
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
+      - run: python scripts/tasks.py test
         env:
           GOSSAMER_MADE: ${{ github.workspace }}/build/made
       - uses: actions/upload-artifact@v4
@@ -70,7 +73,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - uses: actions/download-artifact@v4
         with:
           name: made
@@ -94,10 +97,10 @@ jobs:
         with:
           persist-credentials: false
       - name: Install Gossamer beside ESP-IDF's Python
-        run: | # the image of 5.3 has only Python 3.10, and its export.sh must go on finding that one
+        run: | # uv downloads our Python, and export.sh must go on finding the image's older one
           apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev python3-venv
           /usr/bin/python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
-          /tmp/uv/bin/uv venv --python 3.12 /tmp/venv
+          /tmp/uv/bin/uv venv /tmp/venv
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - name: Find ESP-IDF and its emulator, without which the tests would skip
         run: /tmp/venv/bin/python -c 'from gossamer.fleet._hardware.emulated.project import find_chip_tools; find_chip_tools()'
@@ -120,7 +123,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - uses: arduino/setup-arduino-cli@v2
       - run: arduino-cli core update-index && arduino-cli core install esp32:esp32@${{ matrix.version }}
       - run: pip install --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis

@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: make docs
         env:
           PIP_CONSTRAINT: ${{ github.workspace }}/.ci/pins/main.txt

@@ -19,7 +19,7 @@ jobs:
     env:
       ARGUMENTS: ${{ inputs.arguments }}
     container:
-      image: python:3.11-bookworm # the system and the Python for which .ci/run names its packages
+      image: python:3.14-bookworm # the system and the Python for which .ci/run names its packages
       options: --init --privileged # for the Docker daemon of the tests, and the mounts of the step `bare`
     steps:
       - uses: actions/checkout@v4

@@ -49,12 +49,13 @@ _WITH_PYTHON: Final = f"""\
       - uses: actions/setup-python@v5
         with:
           python-version: "{PYTHON}\""""
-_WITH_IDF: Final = """\
-    container: espressif/idf:v5.5.4 # It has ESP-IDF, Espressif's QEMU and Python 3.12.
+_WITH_IDF: Final = f"""\
+    container: espressif/idf:v5.5.4 # It has ESP-IDF and Espressif's QEMU, but an older Python.
     steps:
       - uses: actions/checkout@v4
       - run: apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
-      - run: python3 -m venv /tmp/venv && echo /tmp/venv/bin >> "$GITHUB_PATH\""""
+      - run: python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
+      - run: /tmp/uv/bin/uv venv --seed --python {PYTHON} /tmp/venv && echo /tmp/venv/bin >> "$GITHUB_PATH\""""
 _CHIP: Final = """\
       # `pytest --gossamer-fleet-on chip` runs your tests there too, if they are short enough for an emulator.
       - run: gossamer fleet try {file} --on chip --seconds 120 --junit runs/chip.xml"""
@@ -86,7 +87,7 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
-      - run: python3 -m venv .venv && echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
+      - run: python{python} -m venv .venv && echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
       - run: pip install -r requirements.txt
       - run: gossamer toolchain install
       - run: exec gossamer run {file} --on hil --max-restarts 0 --out runs/boards --junit runs/boards.xml
@@ -112,12 +113,12 @@ def write_ci(folder: Path, file: str, thresholds: str | None, *, has_chip_job: b
     package = f"{DISTRIBUTION}[emu,hil]" if thresholds is None else DISTRIBUTION
     files = {
         ".github/workflows/ci.yml": _HEAD + "".join(jobs),
-        REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=8\n-c {CONSTRAINTS}\n",
+        REQUIREMENTS: f"{package} @ {_source() or f'git+{NO_ADDRESS}'}\npytest>=9\n-c {CONSTRAINTS}\n",
         CONSTRAINTS: constraints([package, "pytest"]),
         "pytest.ini": _PYTEST_INI,
     }
     if thresholds is None:
-        files[".github/workflows/boards.yml"] = _BOARDS.format(file=file)
+        files[".github/workflows/boards.yml"] = _BOARDS.format(file=file, python=PYTHON)
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text, "utf-8", newline="\n")
@@ -131,7 +132,7 @@ def _source() -> str | None:
     """Return an address from which another machine can install this Gossamer, if pip has recorded one (PEP 610)."""
     try:
         origin = json.loads(metadata.distribution(DISTRIBUTION).read_text("direct_url.json") or "{}")
-    except (metadata.PackageNotFoundError, ValueError):
+    except metadata.PackageNotFoundError, ValueError:
         return None
     url = origin.get("url", "")
     if "archive_info" in origin:
@@ -162,6 +163,6 @@ def _git(clone: str, *words: str) -> str:
     """Return what git prints; nothing if it fails or is missing."""
     try:
         done = subprocess.run(["git", "-C", clone, *words], capture_output=True, text=True, timeout=_GIT_WAIT_S)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return done.stdout.strip() if done.returncode == 0 else ""

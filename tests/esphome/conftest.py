@@ -35,5 +35,5 @@ def installed():
 def python(request, installed):
     """Return the Python of each version of ESPHome that the components support at either end."""
     if request.param == "newest" and not NEWEST.exists():
-        pytest.skip("the newest ESPHome is not installed; `make test-esphome` needs Python 3.12 or micromamba for it")
+        pytest.skip("the newest ESPHome is not installed; `make test-esphome` installs it")
     return NEWEST if request.param == "newest" else PYTHON

@@ -147,7 +147,7 @@ ACCEPTED = {
     "add `levels: 2min` and `hold: 5min`": FAST.replace("[fast]", "[slow]"),
     "add a time such as `hold: 5min`": FAST,
     "write `backbone: english_3` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
-    "tested with ESPHome 2026.10, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
+    "tested with ESPHome 2026.12, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
     f"name: Teach 关 ({zlib.crc32('关'.encode()):08x})": FAST.replace("[a, b]", "[开, 关]"),

@@ -327,7 +327,8 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a folder with the real .ci/run and Makefile, in which nothing is installed, built or tested."""
     folder = tmp_path_factory.mktemp("stand-ins")
     shutil.copytree(ROOT / ".ci", folder / ".ci")
-    shutil.copy(ROOT / "Makefile", folder)
+    for name in "Makefile", ".node-version":
+        shutil.copy(ROOT / name, folder)
     (folder / "firmware/port/esphome").mkdir(parents=True)
     for name in "docs/test_a.py", "fleet/twin/test_a.py", "hil/idf/test_a.py", "stored/a.py":
         (folder / "tests" / name).parent.mkdir(parents=True)
@@ -397,7 +398,8 @@ def test_the_systems_take_turns_and_only_their_packages_are_installed(
 def test_the_releases_of_debian_take_turns(arguments, released, releases, stand_ins, tmp_path) -> None:
     calls = calls_of(f"{arguments} bare", stand_ins, tmp_path / "clone", released)
     assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == releases
-    assert not any(call.startswith(("setup", "micromamba")) for call in calls)
+    (prepared,) = (call for call in calls if call.startswith(("setup", "micromamba")))
+    assert "/build/python python=" in prepared, "only the Python that stands in for uv's download is installed"
 
 
 @needs_linux

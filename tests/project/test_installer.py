@@ -132,16 +132,14 @@ def test_a_quiet_pip_keeps_a_users_constraint(source, install, tmp_path):
     assert install("probe==2", PIP_CONSTRAINT=(tmp_path / "mine.txt").as_uri(), **quiet) == ("probe-1", "uv")
 
 
-@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
-def test_every_requirement_of_the_two_commands_has_one_tested_version_in_its_range(python):
+def test_every_requirement_of_the_two_commands_has_one_tested_version_in_its_range():
     described = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
     wanted = [*described["build-system"]["requires"], *described["project"]["dependencies"]]
     for extra in ("cc", "check", "dev", "emu", "hil"):
         wanted += described["project"]["optional-dependencies"][extra]
 
     def applying(lines):
-        machine = {"python_version": python, "python_full_version": f"{python}.2"}
-        return [each for each in map(Requirement, lines) if not each.marker or each.marker.evaluate(machine)]
+        return [each for each in map(Requirement, lines) if not each.marker or each.marker.evaluate()]
 
     pins = applying((ROOT / "scripts/pins.txt").read_text("utf-8").splitlines()[1:])
     for requirement in applying(wanted):

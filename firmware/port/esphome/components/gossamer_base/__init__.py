@@ -13,7 +13,7 @@ from esphome.types import ConfigType
 AUTO_LOAD = ["sensor"]
 CONFIG_SCHEMA = cv.Schema({})
 
-_OLDEST, _NEWEST_TESTED = (2026, 6), (2026, 10)  # scripts/setup installs these two
+_OLDEST, _NEWEST_TESTED = (2026, 6), (2026, 12)  # scripts/setup installs these two
 _LOGGER: Final = logging.getLogger(__name__)
 
 
