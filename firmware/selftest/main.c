@@ -319,7 +319,7 @@ static void say(const char *text)
 static void say_hex(uint32_t value)
 {
     for (int shift = 28; shift >= 0; shift -= 4) {
-        gs_board_put((uint8_t) "0123456789abcdef"[value >> shift & 15]);
+        gs_board_put((uint8_t)"0123456789abcdef"[value >> shift & 15]);
     }
 }
 

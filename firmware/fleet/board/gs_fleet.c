@@ -259,7 +259,7 @@ static void keep_background(gs_fleet_t *fleet)
     const uint8_t *features = gs_recent_features(&fleet->recent, window);
     gs_rng_init(&rng, fleet->config->seed, GS_STREAM_SPLIT, UINT32_MAX, fleet->id);
     if (gs_rng_chance(gs_rng_at(&rng, fleet->recent.count), BACKGROUND24) && is_quiet(fleet, window)) {
-        (void)gs_fleet_wish(fleet, (gs_wish_t){.label = (uint8_t) class, .quiet = true}, features);
+        (void)gs_fleet_wish(fleet, (gs_wish_t){.label = (uint8_t)class, .quiet = true}, features);
     }
 }
 

@@ -175,10 +175,7 @@ GS_PICTURE_TEMPLATE void gs_picture_sum_band(const gs_picture_run_t *run, gs_fie
     "add %[total], %[one], %[two]\n" \
     "s32i %[one], %[sums], " at " + 8\n" \
     "s32i %[total], %[sums], " at " + 12\n"
-#define GS_PICTURE_LANES(value) \
-    { \
-        value, value, value, value, value, value, value, value \
-    }
+#define GS_PICTURE_LANES(value) {value, value, value, value, value, value, value, value}
 
 /* gs_picture_sum_band for up to four rows of GS_RGB565, in whole aligned vectors of eight columns.
 

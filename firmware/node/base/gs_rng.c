@@ -58,7 +58,7 @@ typedef int halves_t __attribute__((vector_size(32)));
 #define TIMES(words, factor) \
     ((words_t)__builtin_ia32_pmuludq256((halves_t)(words), (halves_t)((words_t){0} + (factor))))
 #else
-#define TIMES(words, factor) (((words)&0xffffffffu) * (factor))
+#define TIMES(words, factor) (((words) & 0xffffffffu) * (factor))
 #endif
 
 void gs_rng_many(const gs_rng_t *rng, uint32_t first, uint32_t out[GS_RNG_MANY])

@@ -24,7 +24,7 @@ static inline void gs_report_words(const char *name, const uint32_t *words, uint
     for (uint32_t i = 0; i < count; ++i) {
         gs_board_put(' ');
         for (int shift = 28; shift >= 0; shift -= 4) {
-            gs_board_put((uint8_t) "0123456789abcdef"[words[i] >> shift & 15]);
+            gs_board_put((uint8_t)"0123456789abcdef"[words[i] >> shift & 15]);
         }
     }
     gs_report_line("");

@@ -11,7 +11,7 @@
 
 #define UART_FIFO REGISTER(0x60000000u)
 #define UART_STATUS REGISTER(0x6000001Cu)
-#define UART_RECEIVED(status) ((status)&0x3FFu)
+#define UART_RECEIVED(status) ((status) & 0x3FFu)
 #define UART_TO_SEND(status) ((status) >> 16 & 0x3FFu)
 #define UART_FIFO_BYTES 128u
 

@@ -261,9 +261,12 @@ static vector_t or (const vector_t *x, const vector_t *y)
     EACH(w, 4, x->w[i] | y->w[i]);
 }
 
-static vector_t xor (const vector_t *x, const vector_t *y) { EACH(w, 4, x->w[i] ^ y->w[i]); }
+static vector_t xor (const vector_t *x, const vector_t *y)
+{
+    EACH(w, 4, x->w[i] ^ y->w[i]);
+}
 
-    static vector_t left32(const vector_t *x, uint32_t sar)
+static vector_t left32(const vector_t *x, uint32_t sar)
 {
     EACH(w, 4,
          (int32_t)(sar < 32      ? (uint32_t)x->w[i] << sar

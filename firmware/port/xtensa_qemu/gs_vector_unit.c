@@ -287,7 +287,7 @@ static bool compute(const decoded_t *found, uint32_t *a, uint32_t sar)
         *Q(0) = and(Q(1), Q(2));
         break;
     case GS_EE_ORQ:
-        *Q(0) = or (Q(1), Q(2));
+        *Q(0) = or(Q(1), Q(2));
         break;
     case GS_EE_XORQ:
         *Q(0) = xor(Q(1), Q(2));

@@ -56,7 +56,7 @@ uint16_t gs_sketch_number_of(const uint8_t mac[6])
     uint32_t hash = FNV_OFFSET;
     for (size_t i = 0; i < 12; ++i) {
         const unsigned digit = i % 2 ? mac[i / 2] & 15u : mac[i / 2] >> 4;
-        hash = (hash ^ (uint8_t) "0123456789abcdef"[digit]) * FNV_PRIME;
+        hash = (hash ^ (uint8_t)"0123456789abcdef"[digit]) * FNV_PRIME;
     }
     return (uint16_t)(hash % GS_SERVER);
 }

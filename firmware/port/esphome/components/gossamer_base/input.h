@@ -24,7 +24,7 @@ class Sink
     } // of an accelerometer, at 1 kHz
     virtual void on_picture(const uint8_t *pixels)
     {
-    }                          // rows from the top, grey or RGB
+    } // rows from the top, grey or RGB
     virtual void on_gap() = 0; // something is missing before what comes next
 
     // What comes next is the first input since `Input::set_enabled(true)`.

@@ -111,5 +111,5 @@ esp_err_t gpio_set_intr_type(gpio_num_t pin, gpio_int_type_t trigger);
 #define gpio_pulldown_dis(pin) gpio_set_pull_mode(pin, GPIO_FLOATING)
 
 #define SOC_GPIO_VALID_GPIO_MASK (BIT64(GPIO_NUM_MAX) - 1 - (0xFull << 22))
-#define GPIO_IS_VALID_GPIO(pin) ((unsigned)(pin) < GPIO_NUM_MAX && (SOC_GPIO_VALID_GPIO_MASK >> (pin)&1u))
+#define GPIO_IS_VALID_GPIO(pin) ((unsigned)(pin) < GPIO_NUM_MAX && (SOC_GPIO_VALID_GPIO_MASK >> (pin) & 1u))
 #define GPIO_IS_VALID_OUTPUT_GPIO GPIO_IS_VALID_GPIO

@@ -54,10 +54,7 @@ typedef struct {
 } i2s_event_callbacks_t;
 
 #define I2S_GPIO_UNUSED GPIO_NUM_NC
-#define I2S_CHANNEL_DEFAULT_CONFIG(port, side) \
-    { \
-        .id = port, .role = side, .dma_desc_num = 6, .dma_frame_num = 240 \
-    }
+#define I2S_CHANNEL_DEFAULT_CONFIG(port, side) {.id = port, .role = side, .dma_desc_num = 6, .dma_frame_num = 240}
 
 esp_err_t i2s_new_channel(const i2s_chan_config_t *config, i2s_chan_handle_t *sending, i2s_chan_handle_t *receiving);
 esp_err_t i2s_del_channel(i2s_chan_handle_t channel);

@@ -24,13 +24,7 @@ typedef struct {
     } gpio_cfg;
 } i2s_pdm_rx_config_t;
 
-#define I2S_PDM_RX_CLK_DEFAULT_CONFIG(rate) \
-    { \
-        .sample_rate_hz = rate \
-    }
-#define I2S_PDM_RX_SLOT_DEFAULT_CONFIG(bits, mode) \
-    { \
-        .data_bit_width = bits, .slot_mode = mode \
-    }
+#define I2S_PDM_RX_CLK_DEFAULT_CONFIG(rate) {.sample_rate_hz = rate}
+#define I2S_PDM_RX_SLOT_DEFAULT_CONFIG(bits, mode) {.data_bit_width = bits, .slot_mode = mode}
 
 esp_err_t i2s_channel_init_pdm_rx_mode(i2s_chan_handle_t channel, const i2s_pdm_rx_config_t *config);

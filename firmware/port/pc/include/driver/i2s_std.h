@@ -35,17 +35,10 @@ typedef struct {
     } gpio_cfg;
 } i2s_std_config_t;
 
-#define I2S_STD_CLK_DEFAULT_CONFIG(rate) \
-    { \
-        .sample_rate_hz = rate, .mclk_multiple = I2S_MCLK_MULTIPLE_256 \
-    }
+#define I2S_STD_CLK_DEFAULT_CONFIG(rate) {.sample_rate_hz = rate, .mclk_multiple = I2S_MCLK_MULTIPLE_256}
 #define I2S_STD_PHILIPS_SLOT_DEFAULT_CONFIG(bits, mode) \
-    { \
-        .data_bit_width = bits, .slot_mode = mode, .slot_mask = I2S_STD_SLOT_BOTH, .bit_shift = true \
-    }
+    {.data_bit_width = bits, .slot_mode = mode, .slot_mask = I2S_STD_SLOT_BOTH, .bit_shift = true}
 #define I2S_STD_MSB_SLOT_DEFAULT_CONFIG(bits, mode) \
-    { \
-        .data_bit_width = bits, .slot_mode = mode, .slot_mask = I2S_STD_SLOT_BOTH \
-    }
+    {.data_bit_width = bits, .slot_mode = mode, .slot_mask = I2S_STD_SLOT_BOTH}
 
 esp_err_t i2s_channel_init_std_mode(i2s_chan_handle_t channel, const i2s_std_config_t *config);

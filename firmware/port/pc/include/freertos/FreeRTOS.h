@@ -35,8 +35,8 @@ typedef struct {
 #define portMAX_DELAY ((TickType_t)0xffffffffUL)
 #define configTICK_RATE_HZ CONFIG_FREERTOS_HZ
 #define portTICK_PERIOD_MS ((TickType_t)1000 / configTICK_RATE_HZ)
-#define pdMS_TO_TICKS(ms) ((TickType_t)(((uint64_t)(ms)*configTICK_RATE_HZ) / 1000U))
-#define pdTICKS_TO_MS(ticks) ((uint32_t)(((uint64_t)(ticks)*1000U) / configTICK_RATE_HZ))
+#define pdMS_TO_TICKS(ms) ((TickType_t)(((uint64_t)(ms) * configTICK_RATE_HZ) / 1000U))
+#define pdTICKS_TO_MS(ticks) ((uint32_t)(((uint64_t)(ticks) * 1000U) / configTICK_RATE_HZ))
 #define tskIDLE_PRIORITY ((UBaseType_t)0U)
 #define tskNO_AFFINITY ((BaseType_t)0x7fffffff)
 #define errQUEUE_EMPTY pdFALSE
@@ -61,10 +61,7 @@ void vPortYield(void);
 
 void vPortEnterCritical(portMUX_TYPE *lock);
 void vPortExitCritical(portMUX_TYPE *lock);
-#define portMUX_INITIALIZER_UNLOCKED \
-    { \
-        0 \
-    }
+#define portMUX_INITIALIZER_UNLOCKED {0}
 #define portMUX_INITIALIZE(lock) ((lock)->owner = 0)
 #define portENTER_CRITICAL(lock) vPortEnterCritical(lock)
 #define portEXIT_CRITICAL(lock) vPortExitCritical(lock)
