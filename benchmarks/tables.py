@@ -62,7 +62,7 @@ def _cells(path: Path, columns: Sequence[int], label: int) -> list[tuple[list[fl
         cells = re.split("[,\t]", line)
         try:
             rows.append(([float(cells[column]) for column in columns], cells[label].strip().removesuffix(".0")))
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             continue
     return [row for row in rows if row[1].isascii()]
 

@@ -148,7 +148,7 @@ def _structure(text: str) -> Any:
         for read in (json.loads, ast.literal_eval):
             try:
                 return read(text)
-            except (ValueError, TypeError, SyntaxError, RecursionError):
+            except ValueError, TypeError, SyntaxError, RecursionError:
                 continue
     return None
 
@@ -186,7 +186,7 @@ def _in_packed_files(data: bytes) -> tuple[str, ...]:
                     text = archive.read(entry).decode("utf-8-sig")
                     if labels := _parsed(text, is_table=entry.filename.endswith(".csv")):
                         return labels
-    except (zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, csv.Error):
+    except zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, csv.Error:
         pass  # Most models have no archive, and a damaged one must not stop the export.
     return ()
 
@@ -199,5 +199,5 @@ def _in_onnx(data: bytes) -> tuple[str, ...]:
     is_one_line = "\n" not in text.strip() and _structure(text.strip()) is None
     try:
         return _parsed(text.replace(",", "\n") if is_one_line else text)
-    except (ValueError, csv.Error):
+    except ValueError, csv.Error:
         return ()

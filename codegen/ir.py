@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from math import prod
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,7 +20,6 @@ from numpy.typing import NDArray
 from gossamer.errors import GossamerError
 
 Array = NDArray[Any]
-O = TypeVar("O", bound="Options")  # noqa: E741
 
 
 class DType(Enum):
@@ -376,7 +375,7 @@ class Operator:
             )
         return found.data
 
-    def options_as(self, kind: type[O]) -> O:
+    def options_as[O: Options](self, kind: type[O]) -> O:
         """Return the options, which are of this class."""
         assert isinstance(self.options, kind), (self.kind, self.options)
         return self.options

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import numpy as np
 import orjson
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
     from gossamer.models._predicting import Predictor
 
-_Model = TypeVar("_Model")
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
 
 
@@ -74,7 +73,7 @@ class Run(Recorded):
         weights = self._chosen_weights(node)
         return self._predictor.predict(x, weights, outputs)
 
-    def load_into(self, model: _Model, node: int | Literal["mean"] = 0, *, scaled: bool = False) -> _Model:
+    def load_into[Model](self, model: Model, node: int | Literal["mean"] = 0, *, scaled: bool = False) -> Model:
         """Put the last weights of a `node`, or the "mean" of all, into a PyTorch or Keras model, and return that.
 
         The model must have the architecture that the run trained. The run's scalings are folded into its first and

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from gossamer.errors import RunError
 from gossamer.hil._power import PowerSwitch
@@ -32,9 +32,6 @@ class HasMac(Protocol):
         """Its MAC address."""
 
 
-Reading = TypeVar("Reading", bound=HasMac)
-
-
 @dataclass(frozen=True)
 class Choice:
     """What is known about the boards beforehand, by node.
@@ -49,7 +46,7 @@ class Choice:
     defer: Callable[[RunError], None] | None = None
 
 
-def choose_boards(
+def choose_boards[Reading: HasMac](
     bench: UsbBench, choice: Choice, nodes: int, read: Callable[[Port], Reading], say: Callable[[str], None]
 ) -> dict[int, tuple[Port, Reading]]:
     """Lock and read a board for each node. Raises RunError, which says why the other ports were of no use."""

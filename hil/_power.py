@@ -8,11 +8,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from gossamer.errors import RunError
-
-Found = TypeVar("Found")
 
 _COMMAND_S: Final = 60.0
 _RETURN_S: Final = 15.0  # A board's port is there within this time after the power returns.
@@ -29,7 +27,7 @@ class PowerSwitch:
     def __str__(self) -> str:
         return shlex.join(self.command)
 
-    def cycle(self, board: str, say: Callable[[str], None], find: Callable[[], Found | None]) -> Found | None:
+    def cycle[Found](self, board: str, say: Callable[[str], None], find: Callable[[], Found | None]) -> Found | None:
         """Run the command, and wait until `find` returns the board. Raises RunError if the command fails."""
         say(f"{board}: switching its power off and on with `{self}`")
         hint = "correct `power` in boards.toml; it runs without a shell, so put several commands into a script"

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gossamer._system import system
 from gossamer.errors import RunError
@@ -24,7 +24,6 @@ from gossamer.toolchain import EsptoolError, end_esptool, esp32s3, esptool, pack
 FLASH_BAUD: Final = 460800
 RETURN_S: Final = 3.0  # in which a port is there again after a reset
 Told = Callable[[Port, str], None]
-Result = TypeVar("Result")
 
 _CHIP: Final = "ESP32-S3"
 _ASK_S: Final = 20.0
@@ -80,7 +79,7 @@ def check_modules(profiles: Mapping[Port, Profile]) -> dict[Port, str]:
     return {port: str(module) for port, module in found.items()}
 
 
-def side_by_side(work: Callable[[Port], Result], ports: Collection[Port]) -> list[Result]:
+def side_by_side[Result](work: Callable[[Port], Result], ports: Collection[Port]) -> list[Result]:
     """Do something with esptool to each board; who interrupts it does not wait for its end."""
     with ThreadPoolExecutor(len(ports) or 1) as pool:
         try:
@@ -288,5 +287,5 @@ def listen(port: Port, time_s: float = _LISTEN_S) -> bytes:
     try:
         with contextlib.closing(SerialStream(port.path, 115200)) as stream:
             return stream.gather(time_s, lambda said: len(said) >= _LISTEN_BYTES)
-    except (OSError, RunError):
+    except OSError, RunError:
         return b""

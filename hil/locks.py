@@ -73,7 +73,7 @@ def _user() -> str:
     """Return our user's name, or the number where there is no name, as in many containers."""
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return str(os.getuid())
 
 

@@ -165,7 +165,7 @@ def tell_apart(wanted: Collection[str], paths: Sequence[str] = ()) -> None:
     def note(port: Port) -> None:
         try:
             _asked[port] = ask(port)[1]
-        except (RunError, EsptoolError):
+        except RunError, EsptoolError:
             _asked[port] = ""
 
     if missing := {name for name in wanted if as_mac(name)} - {port.mac for port in ports}:

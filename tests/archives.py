@@ -1,4 +1,4 @@
-"""Unpack the tests' own tar archives with every supported Python."""
+"""Unpack the tests' own tar archives."""
 
 import tarfile
 from pathlib import Path
@@ -9,6 +9,4 @@ def unpack(archive: tarfile.TarFile | Path, folder: Path | str = ".") -> None:
     if not isinstance(archive, tarfile.TarFile):
         with tarfile.open(archive) as opened:
             return unpack(opened, folder)
-    # Python 3.12 warns without a filter, and Debian 12's Python 3.11.2 has none.
-    archive.extraction_filter = getattr(tarfile, "data_filter", None)
     archive.extractall(folder)

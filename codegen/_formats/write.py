@@ -89,7 +89,7 @@ class _Writer:
         ends = [(self.index[id(variable.before)], self.index[id(variable.after)]) for variable in variables]
         return [
             self._plain("CALL_ONCE", [], [], "CallOnceOptions", InitSubgraphIndex=1),
-            *map(self._named, variables, handles),
+            *map(self._named, variables, handles, strict=True),
             *(
                 self._plain("READ_VARIABLE", [handle], [before])
                 for handle, (before, _) in zip(handles, ends, strict=True)

@@ -32,8 +32,8 @@ def compare_with_original(
         invoke = litert.runner(content)
 
         def run(inputs: list[Array]) -> Sequence[Array]:
-            outputs = invoke(list(map(quantize, inputs, graph.inputs)))
-            return list(map(source.real, outputs, graph.outputs))
+            outputs = invoke(list(map(quantize, inputs, graph.inputs, strict=True)))
+            return list(map(source.real, outputs, graph.outputs, strict=True))
 
         return source.compare(program, run, "LiteRT", samples)
     except OracleError as refused:

@@ -62,8 +62,9 @@ def distances(model: host.HostModel, run: Run, inputs: Inputs) -> list[Distance]
     graph = model.program.graph
     rows = []
     for given in inputs:
-        theirs = run(list(map(_as_in_file, given, graph.inputs)))
-        rows.append(list(map(_compared, map(_as_in_file, model.invoke(given), graph.outputs), theirs)))
+        theirs = run(list(map(_as_in_file, given, graph.inputs, strict=True)))
+        ours = map(_as_in_file, model.invoke(given), graph.outputs, strict=True)
+        rows.append(list(map(_compared, ours, theirs, strict=True)))
     return [
         Distance(float(found[:, 0].max()), float(found[:, 1].mean()), float(found[:, 2].max()), _step(graph, tensor))
         for found, tensor in zip(np.swapaxes(rows, 0, 1), graph.outputs, strict=True)

@@ -38,7 +38,7 @@ def written_before(folder: Path, title: str) -> dict[str, str]:
         manifest = json.loads(path.read_bytes())
         check_format(manifest["format"], _FORMAT, path)
         found, hashes = manifest["package"], dict(manifest["files"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         raise GossamerError("is damaged, so nothing was written", str(path), "choose another --out") from None
     if found != title:
         raise GossamerError(f"holds the {found}, so nothing was written", str(folder), "choose another --out")

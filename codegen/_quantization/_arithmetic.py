@@ -111,7 +111,7 @@ def _biased(sums: Array, inputs: Sequence[Any]) -> Array:
 def _conv(operator: Operator, inputs: Sequence[Any]) -> Array:
     windows, weights = _windows(operator, inputs[0]), inputs[1][0]
     groups = windows.shape[-1] // weights.shape[-1]
-    sums = list(map(_product, np.split(windows, groups, -1), np.split(weights, groups)))
+    sums = list(map(_product, np.split(windows, groups, -1), np.split(weights, groups), strict=True))
     return _biased(sums[0] if groups == 1 else np.concatenate(sums, -1), inputs)
 
 

@@ -103,11 +103,13 @@ class Reference:
             labels[after] = np.ones_like(labels[after])
         # A model that reconstructs a picture has quiet channels for its blank parts.
         rebuilds = [any(output.size == one.size for one in graph.inputs) for output in graph.outputs]
-        self._outputs = list(map(_Output, graph.outputs, labels, every, rebuilds))
+        self._outputs = list(map(_Output, graph.outputs, labels, every, rebuilds, strict=True))
         self._are_usual, self._usual = np.zeros(len(outputs[0]), np.bool_), self._outputs
         if are_usual is not None and are_usual.any() and not are_usual.all():
             self._are_usual = are_usual[: len(outputs[0])]
-            self._usual = list(map(_Output, graph.outputs, labels, (values[are_usual] for values in every), rebuilds))
+            self._usual = list(
+                map(_Output, graph.outputs, labels, (values[are_usual] for values in every), rebuilds, strict=True)
+            )
 
     def of(self, rows: Array) -> Reference:
         """Return the reference for some of the samples, with the signal of all."""
@@ -118,10 +120,10 @@ class Reference:
 
     def compare(self, outputs: Batch) -> Fidelity:
         """Compare another model's outputs for the same samples."""
-        found = tuple(map(_Output.compare, self._outputs, self.outputs, outputs))
+        found = tuple(map(_Output.compare, self._outputs, self.outputs, outputs, strict=True))
         if self._are_usual.any():
             exact, other = ([values[self._are_usual] for values in batch] for batch in (self.outputs, outputs))
-            pairs = zip(found, map(_Output.compare, self._usual, exact, other), strict=True)
+            pairs = zip(found, map(_Output.compare, self._usual, exact, other, strict=True), strict=True)
             found = tuple(min(pair, key=lambda output: output.snr_db) for pair in pairs)
         return Fidelity(found)
 

@@ -47,7 +47,7 @@ def limit_masks(graph: Graph, inputs: Batch, probing: Array) -> tuple[Graph, lis
         few = [values[probing] for values in inputs]
         exact = _softmaxes(graph, few)
         for limit in _LIMITS[_LIMITS * _MARGIN < max(masks.values())]:
-            if all(map(_agree, exact, _softmaxes(*_limited(graph, few, masks, limit)))):
+            if all(map(_agree, exact, _softmaxes(*_limited(graph, few, masks, limit)), strict=True)):
                 return _limited(graph, inputs, masks, limit * _MARGIN)
     return graph, list(inputs)
 

@@ -89,7 +89,7 @@ class Simulator:
         results = self.sums(operator, alive)
         if clamp := CLAMPS.get(getattr(operator.options, "activation", Activation.NONE)):
             results = [np.clip(values, *clamp).astype(values.dtype, copy=False) for values in results]
-        results = list(map(self.rounded, operator.outputs, results))
+        results = list(map(self.rounded, operator.outputs, results, strict=True))
         alive.update(zip(operator.outputs, results, strict=True))
         for tensor in operator.inputs:
             if tensor is not None and self._last_readers[tensor] is operator:
@@ -162,7 +162,9 @@ def run_compiled(model: host.HostModel, inputs: Batch) -> list[Array]:
 def invoke_real(model: host.HostModel, sample: Sequence[Array]) -> list[Array]:
     """Run the generated C once, from real numbers to real numbers."""
     graph = model.program.graph
-    return list(map(real, model.invoke(list(map(quantize, sample, graph.inputs))), graph.outputs))
+    return list(
+        map(real, model.invoke(list(map(quantize, sample, graph.inputs, strict=True))), graph.outputs, strict=True)
+    )
 
 
 def _as_real(tensor: Tensor) -> Tensor:

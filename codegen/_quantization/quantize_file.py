@@ -103,7 +103,7 @@ def _as_written(quantized: Graph, file: str) -> Program:
 def quantized_samples(data: Path, graph: Graph) -> list[list[Array]]:
     """Return the samples of `quantize_on` as the quantized graph takes them. Raises ModelError."""
     inputs = read_calibration(data, graph).inputs
-    return [list(map(quantize, given, graph.inputs)) for given in zip(*inputs, strict=True)]
+    return [list(map(quantize, given, graph.inputs, strict=True)) for given in zip(*inputs, strict=True)]
 
 
 def real_outputs(model: host.HostModel, inputs: Sequence[Sequence[Array]]) -> Array:

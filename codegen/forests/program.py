@@ -291,7 +291,7 @@ def _smallest(sums: Sums, splits: Splits, file: str) -> Laid:
         for top in (_tops(splits), None) if pays else (None,):
             try:
                 found.append(lay_out(sums.trees, format_, len(splits.slots), top))
-            except (DoesNotFitError, RecursionError):
+            except DoesNotFitError, RecursionError:
                 continue
             break
     if not found:

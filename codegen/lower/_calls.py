@@ -6,7 +6,7 @@ import importlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -51,7 +51,7 @@ class Function(ABC):
         """Return the function's assembly, with @ for its name."""
 
 
-Field: TypeAlias = "int | float | Table | tuple[int, ...] | str | Function | list[Struct] | None"
+type Field = int | float | Table | tuple[int, ...] | str | Function | list[Struct] | None
 """A member of a parameter struct: a number, an array, a small inline array, a C constant by name, a layer's routine, an
 array of other structs (a list), or a null pointer."""
 

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import math
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.ir import Activation, Tensor
 
-Number = TypeVar("Number", int, NDArray[np.int64])
 """One integer, or many at a time."""
 
 
@@ -62,21 +60,21 @@ def _quantize(real: float, tensor: Tensor) -> int:
     return tensor.zero_point + int(rounded)
 
 
-def wrap(value: Number) -> Number:
+def wrap[Number: (int, NDArray[np.int64])](value: Number) -> Number:
     """Reduce an integer to 32 bits, as C's conversions do."""
     return (value + (1 << 31)) % (1 << 32) - (1 << 31)
 
 
-def high_mul(x: Number, multiplier: int) -> Number:
+def high_mul[Number: (int, NDArray[np.int64])](x: Number, multiplier: int) -> Number:
     """Return round(x * multiplier / 2^31), halves upwards; both are int32, and not both -2^31."""
     return (x * multiplier + (1 << 30)) >> 31
 
 
-def round_shift(x: Number, exponent: int) -> Number:
+def round_shift[Number: (int, NDArray[np.int64])](x: Number, exponent: int) -> Number:
     """Return x / 2^exponent, halves away from zero."""
     return x if exponent == 0 else (x + (1 << (exponent - 1)) - (x < 0)) >> exponent
 
 
-def rescale(x: Number, multiplier: int, shift: int) -> Number:
+def rescale[Number: (int, NDArray[np.int64])](x: Number, multiplier: int, shift: int) -> Number:
     """Return x * multiplier * 2^(shift - 31), rounded twice, as `gs_q8_rescale` does; a left shift wraps."""
     return round_shift(high_mul(wrap(x << max(shift, 0)), multiplier), max(-shift, 0))

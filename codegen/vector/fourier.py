@@ -136,7 +136,7 @@ class _Transform(WordRoutine):
         self.op("ee.vmul.s16", b[1], b[1], minus)  # -32768 stays
         self._share([*a, *b], 2, half)
         self.drop(minus)
-        even, (re, im) = zip(*map(self.sum_and_difference, a, b), strict=True)
+        even, (re, im) = zip(*map(self.sum_and_difference, a, b, strict=True), strict=True)
         self._imaginary_part(re, im, TABLE, half)
         self.drop(half)
         odd_im = self._wrapped(zero)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import Final, TypeVar
+from typing import Final
 
 from gossamer.codegen.vector.assembly import Routine
 
@@ -14,7 +14,6 @@ SIGN: Final = -(1 << 15)
 CONSTANTS, TABLE, IN, OUT, SPARE = "a2", "a3", "a4", "a5", "a6"  # the arguments, and what anyone may overwrite
 
 Mask = tuple[bool, ...]  # which words of a vector count
-_Kind = TypeVar("_Kind")
 
 
 def masks(words: int, counted: range) -> list[Mask]:
@@ -78,7 +77,7 @@ class WordRoutine(Routine):
             yield
         self.free(register)
 
-    def each(self, kinds: Iterable[_Kind]) -> Iterator[_Kind]:
+    def each[Kind](self, kinds: Iterable[Kind]) -> Iterator[Kind]:
         """Yield the kinds of steps to write; equal ones that follow each other only once, inside a loop."""
         for kind, run in itertools.groupby(kinds):
             with self.repeat(len(list(run))):

@@ -66,7 +66,7 @@ def _read(value: Any, warned: list[str]) -> _Graph:
 def _of_matrix(value: Any) -> _Graph:
     try:
         matrix = np.asarray(value, np.float64)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise _refusal(f"is {type(value).__name__}", _MEND) from None
     if matrix.ndim != 2 or matrix.shape[0] != matrix.shape[1]:
         raise _refusal(f"is an array of shape {list(matrix.shape)}", _MEND)

@@ -81,7 +81,7 @@ def _length(dataset: Any) -> int:
     """Return the number of samples, or 0 if the data set does not tell."""
     try:
         return len(dataset)
-    except (TypeError, NotImplementedError):
+    except TypeError, NotImplementedError:
         return 0
 
 

@@ -67,7 +67,7 @@ def claim(folder: Path) -> None:
     try:
         info = json.loads((folder / _INFO).read_text("utf-8"))
         number, _ = int(info["format"]), info["finished"]
-    except (OSError, ValueError, TypeError, KeyError):
+    except OSError, ValueError, TypeError, KeyError:
         raise GossamerError("exists, and `gossamer fit` did not make it", str(folder), "choose another --out") from None
     check_format(number, FORMAT, folder / _INFO)
     _check_files(folder)

@@ -162,7 +162,7 @@ def _can_time(request: FitRequest, watcher: Watcher) -> bool:
 def _is_fleet(source: Path) -> bool:
     try:
         return source.suffix == ".toml" and "fleet" in tomllib.loads(source.read_text("utf-8-sig"))
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return False  # the loader says what is wrong
 
 

@@ -128,7 +128,7 @@ def _changed(folder: FleetFolder, settings: Settings) -> Fleet | None:
     try:
         fleet = folder.changed(_overrides(settings))
         check_fit(fleet, build_node_image(fleet, blocks, given=given_for(folder, fleet)))
-    except (ExperimentError, RunError):
+    except ExperimentError, RunError:
         return None
     return fleet
 

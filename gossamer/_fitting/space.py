@@ -6,15 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from random import Random
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from gossamer.experiment import ModelSection, TrainSection, network
 from gossamer.spec.constants import Init, LayerKind
 from gossamer.spec.nn import F32, Model, Shape
-
-T = TypeVar("T")
 
 _FILTERS: Final = (2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64)
 _UNITS: Final = (4, 6, 8, 12, 16, 24, 32, 48, 64, 96, 128)
@@ -140,7 +138,7 @@ def _neighbours(parent: Architecture, random: Random) -> Iterator[Architecture]:
         yield replace(parent, hidden=hidden[:-1])
 
 
-def pick(random: Random, choices: Sequence[T]) -> T:
+def pick[T](random: Random, choices: Sequence[T]) -> T:
     """Choose one. Only `Random.random` is promised to give the same numbers in every version of Python."""
     return choices[int(random.random() * len(choices))]
 
@@ -164,7 +162,7 @@ def initial_weights(child: Architecture, seed: int, parent: tuple[Architecture, 
         old_kernel, old_bias = theirs[role]
         if not role.startswith("conv") and old_kernel.shape[1:3] != kernel.shape[1:3]:
             continue  # the dense layer reads other positions
-        common = tuple(map(min, kernel.shape, old_kernel.shape))
+        common = tuple(map(min, kernel.shape, old_kernel.shape, strict=False))
         kernel[: common[0]] *= _NEW_WEIGHTS
         kernel[_part(kernel, common)] = old_kernel[_part(old_kernel, common)]
         bias[: common[0]] = old_bias[: common[0]]

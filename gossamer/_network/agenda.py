@@ -5,12 +5,9 @@ from __future__ import annotations
 import heapq
 import itertools
 from collections.abc import Iterator
-from typing import Generic, TypeVar
-
-Item = TypeVar("Item")
 
 
-class Agenda(Generic[Item]):
+class Agenda[Item]:
     """Hold items until their time; what is due at the same time comes in the order in which it was put."""
 
     def __init__(self) -> None:

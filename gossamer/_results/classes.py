@@ -144,6 +144,6 @@ def stored_class_scores(stored: object) -> ClassScores | None:
     try:
         counts = tuple(ClassCount(str(name), *map(int, numbers)) for name, *numbers in stored["counts"])
         models = int(stored["models"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
     return ClassScores(counts, models) if models > 0 and min((one.tested for one in counts), default=0) > 0 else None

@@ -63,5 +63,5 @@ class RoundWeights:
         """Tell whether the file begins with the rounds that have these CRCs, [R, N]."""
         try:
             return all([zlib.crc32(w) for w in self.read(number).T] == row for number, row in enumerate(crcs))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from gossamer._results.guarantee import NOT_PRIVATE
 from gossamer.spec._metric import Metric
-
-_T = TypeVar("_T")
 
 # The keys of `Run.references`, in the order in which they are shown, and what people read in their place.
 REFERENCES: Final = {"pooled": "pooled samples", "alone": "nodes alone", "constant": "constant answer"}
@@ -28,7 +26,7 @@ def stored_references(values: object) -> dict[str, float]:
     return {name: float(values[name]) for name in REFERENCES if isinstance(values.get(name), int | float)}
 
 
-def as_shown(references: Mapping[str, _T], beside_private: bool) -> dict[str, _T]:
+def as_shown[T](references: Mapping[str, T], beside_private: bool) -> dict[str, T]:
     """Prepare references for a table or a chart. Beside private results, the keys of the trained ones get a mark."""
     mark = _MARK if beside_private else ""
     return {name if name == "constant" else name + mark: references[name] for name in REFERENCES if name in references}
@@ -45,6 +43,6 @@ def reference_label(key: str) -> str:
     return REFERENCES[kind] + key.removeprefix(kind)
 
 
-def labelled(references: Mapping[str, _T], beside_private: bool) -> dict[str, _T]:
+def labelled[T](references: Mapping[str, T], beside_private: bool) -> dict[str, T]:
     """Return references by the names that people read."""
     return {reference_label(key): value for key, value in as_shown(references, beside_private).items()}

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, ValidationError
 
@@ -52,7 +52,6 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 # The hash in the name of a folder with inputs from Python also covers what a case overrides, so it must not count.
 _GIVEN_HASH = re.compile(r"(given[/\\](?:base|case-\d+))-[0-9a-f]{12}")
-_T = TypeVar("_T")
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 _VALIDATED = "data.score_on=validation"
 TRIALS_MAX = 1_000_000
@@ -329,14 +328,14 @@ def is_fleet_study(path: Path) -> bool:
     """Tell whether a study's `experiment` is a fleet file. If either cannot be read, loading the study says why."""
     try:
         tables = _read(path.parent / _read(path)[0]["study"]["experiment"])[0]
-    except (ExperimentError, KeyError, TypeError):
+    except ExperimentError, KeyError, TypeError:
         return False
     return "fleet" in tables and "experiment" not in tables
 
 
-def load_trials(
-    path: Path, file: StudyFile, seed_key: str, load: Callable[[Path, Sequence[str]], _T]
-) -> list[tuple[Trial, _T]]:
+def load_trials[T](
+    path: Path, file: StudyFile, seed_key: str, load: Callable[[Path, Sequence[str]], T]
+) -> list[tuple[Trial, T]]:
     """Load the file of each trial with its overrides. Raises ExperimentError, which names every problem once."""
     trials = []
     problems: list[Problem] = []

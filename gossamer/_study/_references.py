@@ -48,7 +48,7 @@ class ReferenceCache:
         """Return the scores that were found before; none if their file is missing or damaged."""
         try:
             return stored_references(json.loads((self._folder / f"{key}.json").read_bytes()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
 
     def save(self, key: str, scores: Mapping[str, float]) -> None:
@@ -59,7 +59,7 @@ class ReferenceCache:
         """Return the settings that were chosen before; None if their file is missing or damaged."""
         try:
             return TypeAdapter(Training).validate_json((self._folder / f"{key}-training.json").read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def save_training(self, key: str, training: Training) -> None:

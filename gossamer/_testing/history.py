@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable
 from itertools import takewhile
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from gossamer._testing.levels import KEPT, Level, Levels, level_name
 from gossamer.fleet._config.fleet import Fleet
@@ -19,23 +19,22 @@ LIGHT: Final = -1  # The LED is kept like a pin with this number, which is high 
 
 _BOOT_MS: Final = 5000  # An application has set up its pins by then.
 _SHOWN: Final = 10
-_T = TypeVar("_T")
 
 
-class Unread(Generic[_T]):
+class Unread[T]:
     """Values with their times in ms, which no expectation has passed yet."""
 
     def __init__(self) -> None:
-        self.entries: deque[tuple[int, _T]] = deque(maxlen=KEPT)
+        self.entries: deque[tuple[int, T]] = deque(maxlen=KEPT)
 
-    def take(self, matches: Callable[[_T], object]) -> tuple[int, _T] | None:
+    def take(self, matches: Callable[[T], object]) -> tuple[int, T] | None:
         """Remove the entries up to the first that matches, and return that one."""
         while self.entries:
             if matches((entry := self.entries.popleft())[1]):
                 return entry
         return None
 
-    def peek(self, matches: Callable[[_T], object], from_ms: int) -> tuple[int, _T] | None:
+    def peek(self, matches: Callable[[T], object], from_ms: int) -> tuple[int, T] | None:
         """Return the first entry from a time on that matches, and remove none."""
         recent = list(takewhile(lambda entry: entry[0] >= from_ms, reversed(self.entries)))
         return next((entry for entry in reversed(recent) if matches(entry[1])), None)

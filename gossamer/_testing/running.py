@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from gossamer._testing.clock import Clock, milliseconds
 from gossamer._testing.history import LIGHT, Unread
@@ -17,7 +17,6 @@ from gossamer.fleet._traces.rows import PINS
 
 _RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
 _LINE_BYTES: Final = 255  # With its end, such a line fills the console's buffer.
-_T = TypeVar("_T")
 
 
 class RunningFleet:
@@ -273,7 +272,7 @@ class RunningBoard:
         __tracebackhide__ = True
         self._expect_steady(LIGHT, bool(lit), for_s, lambda is_lit: f"had its LED {'lit' if is_lit else 'dark'}")
 
-    def _find(self, unread: Unread[_T], matches: Callable[[_T], object]) -> int | None:
+    def _find[T](self, unread: Unread[T], matches: Callable[[T], object]) -> int | None:
         if (entry := unread.take(matches)) is None:
             return None
         self._history.since_ms = max(self._history.since_ms, entry[0])
@@ -315,14 +314,14 @@ class RunningBoard:
 
         self._forbid(find, for_s, describe)
 
-    def _expect_none(
-        self, unread: Unread[_T], matches: Callable[[_T], object], for_s: float, describe: Callable[[_T], str]
+    def _expect_none[T](
+        self, unread: Unread[T], matches: Callable[[T], object], for_s: float, describe: Callable[[T], str]
     ) -> None:
         __tracebackhide__ = True
         self._forbid(lambda from_ms: unread.peek(matches, from_ms), for_s, describe)
 
-    def _forbid(
-        self, find: Callable[[int], tuple[int, _T] | None], for_s: float, describe: Callable[[_T], str]
+    def _forbid[T](
+        self, find: Callable[[int], tuple[int, T] | None], for_s: float, describe: Callable[[T], str]
     ) -> None:
         """Run for a time, and fail if `find` returns something. It is given the time up to which it has looked."""
         __tracebackhide__ = True

@@ -13,11 +13,7 @@ _MOUNTS = Path("/sys/fs/cgroup")
 
 def processors() -> int:
     """Return how many processors this process may use: in a container or a cluster's job often not all there are."""
-    if hasattr(os, "sched_getaffinity"):  # not where the system is macOS
-        count = len(os.sched_getaffinity(0))
-    else:
-        count = os.cpu_count() or 1
-    return min([count, *(max(1, math.ceil(quota)) for quota in _quotas())])
+    return min([os.process_cpu_count() or 1, *(max(1, math.ceil(quota)) for quota in _quotas())])
 
 
 def _quotas() -> Iterator[float]:
@@ -42,7 +38,7 @@ def _quota(folder: Path) -> Iterator[float]:
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
         try:
             limit_us, period_us = " ".join((folder / name).read_text("utf-8") for name in names).split()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         if limit_us not in ("max", "-1"):
             yield int(limit_us) / int(period_us)

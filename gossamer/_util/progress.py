@@ -6,11 +6,10 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Final, TypeVar
+from typing import Final
 
 _EVERY_S: Final = 5.0
 _FEW_LINES: Final = 100_000
-_Item = TypeVar("_Item")
 
 
 class _Printer:
@@ -55,7 +54,7 @@ def report_lines(done: int, total: int) -> None:
         report_progress("read", done, total, "lines")
 
 
-def with_progress(items: Sequence[_Item], verb: str, unit: str) -> Iterator[_Item]:
+def with_progress[Item](items: Sequence[Item], verb: str, unit: str) -> Iterator[Item]:
     """Yield the items, and report how many of them the caller has finished."""
     for done, item in enumerate(items, 1):
         yield item

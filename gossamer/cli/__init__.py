@@ -150,7 +150,7 @@ def main(arguments: list[str] | None = None) -> int:
             report_refusal(given, context.command_path if context else "gossamer", text)
         see = " See" if text.endswith(("?", "?)")) else "; see"
         return _fail(f"{text}{see} {context.command_path} --help" if context else text)
-    except (typer.Abort, KeyboardInterrupt):
+    except typer.Abort, KeyboardInterrupt:
         return INTERRUPTED_EXIT
     except GossamerError as error:
         return _fail(str(error))

@@ -101,7 +101,7 @@ def _check_out(out: Path, *, is_emulated: bool) -> None:
 def _read_table(path: Path) -> dict[str, Any]:
     try:
         return tomllib.loads(path.read_text("utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
 
 

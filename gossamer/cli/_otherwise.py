@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import astuple
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,15 +20,14 @@ from gossamer._util.outcome import Outcome
 from gossamer.cli._printing import print_table
 from gossamer.spec._metric import ACCURACY, Metric
 
-_Settings = TypeVar("_Settings")
 _SEEDS: Final = 10
 
 
-def print_otherwise(
+def print_otherwise[Settings](
     was: Outcome,
-    run: Callable[[_Settings, int], Outcome],
-    same: _Settings,
-    other: _Settings | None,
+    run: Callable[[Settings, int], Outcome],
+    same: Settings,
+    other: Settings | None,
     seeds: int | None,
     *,
     samples: str,

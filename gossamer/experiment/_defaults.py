@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.experiment._privacy import DEFAULT_CLIP, DEFAULT_DELTA
@@ -13,9 +13,6 @@ from gossamer.experiment._rules_plan import has_own_attack
 from gossamer.experiment._section import Section
 from gossamer.experiment._sections import EmuSection
 from gossamer.experiment._setup import Setup
-
-_Section = TypeVar("_Section", bound=Section)
-_Setup = TypeVar("_Setup", bound=Setup)
 
 FLEET_MAX_NORM: Final = 1000.0
 
@@ -30,7 +27,7 @@ def with_network_and_clock(sections: Mapping[str, Section], tables: Mapping[str,
     return found
 
 
-def with_sharing_defaults(experiment: _Setup) -> _Setup:
+def with_sharing_defaults[S: Setup](experiment: S) -> S:
     """Make frames independent where they can be. Nodes that stand for a fleet's boards share as those do.
 
     Liars send what they pack if the rules carry out an attack of their own.
@@ -63,7 +60,7 @@ def defaults(experiment: Setup) -> dict[str, Any]:
     return found
 
 
-def filled(section: _Section, values: Mapping[str, Any]) -> _Section:
+def filled[S: Section](section: S, values: Mapping[str, Any]) -> S:
     """Return an experiment or a section with these values, by full name, for the options that it does not state.
 
     The options still do not count as stated in `model_fields_set`.

@@ -83,7 +83,7 @@ def record_info(file: Path) -> dict[str, Any] | None:
     """Return the contents of `run.json` if a file is a run's own experiment, and otherwise None."""
     try:
         info = json.loads(file.with_name("run.json").read_bytes()) if file.name == "experiment.toml" else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return info if isinstance(info, dict) else None
 

@@ -190,7 +190,7 @@ class EmulatedTime(EventClock):
         try:
             frame = parse_frame(data, self.key_of(node, MessageType.WORK))
             report = Work.parse(frame.payload)
-        except (FrameError, MalformedError):
+        except FrameError, MalformedError:
             return False
         if not self._has_begun:
             self._probes[node] = report.instructions

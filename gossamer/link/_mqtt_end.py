@@ -241,7 +241,7 @@ class End:
                     self.client.publish(self._topic(node), receipt)
             if "have" in words:
                 self._compare(end, words)
-        except (ValueError, TypeError, KeyError, AttributeError):
+        except ValueError, TypeError, KeyError, AttributeError:
             self.dropped += 1
 
     def _compare(self, end: str, words: Mapping[str, Any]) -> None:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -34,7 +34,6 @@ from gossamer.spec.messages import Failure, Hello, Welcome
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Frame, Header, Reassembler, fragment_message, pack_frame, parse_frame
 
-Answer = TypeVar("Answer")
 Say = Callable[[str], None]  # tell people how it goes
 
 _CONTROL_MESSAGE_BYTES_MAX = 4096  # of what nodes say; the longest is METRICS of LAYERS_MAX layers
@@ -185,7 +184,7 @@ class Dialogue:
         """Tell whether a node's firmware has announced a feature (SPEC.md 10)."""
         return bool(self._features[node] & feature)
 
-    def ask(
+    def ask[Answer](
         self,
         type_: MessageType,
         payloads: Mapping[int, bytes],
@@ -209,7 +208,9 @@ class Dialogue:
         put(nodes)
         return self._await(nodes, answer, parse, fits, put, is_work)
 
-    def listen(self, nodes: Sequence[int], answer: MessageType, parse: Callable[[bytes], Answer]) -> dict[int, Answer]:
+    def listen[Answer](
+        self, nodes: Sequence[int], answer: MessageType, parse: Callable[[bytes], Answer]
+    ) -> dict[int, Answer]:
         """Wait for a message that nodes send unasked."""
         return self._await(nodes, answer, parse, lambda node, answer: True, lambda nodes: None)
 
@@ -344,7 +345,7 @@ class Dialogue:
         key = self._sessions.key_of(node, type_)
         self._transport.send(node, [pack_frame(frame, key) for frame in frames])
 
-    def _await(
+    def _await[Answer](
         self,
         nodes: Sequence[int],
         answer: MessageType,

@@ -50,7 +50,7 @@ class Server:
                     own = slices[frame.fragment]
                     weight[frame.src], values[own.parameters, frame.src] = own.read(frame.payload)
                     covers[own.parameters, frame.src] = True
-            except (FrameError, MalformedError):
+            except FrameError, MalformedError:
                 continue
         average = server_average(values, weight, covers)
         room = settings.mtu - frame_overhead(settings)
@@ -74,7 +74,7 @@ class Server:
                     fields = quant.unpack(segment.values, self._parameters, self._settings.bits)
                     values = quant.dequantize(fields, np.float32(segment.scale), self._settings.bits)
                     received[frame.src] = values, segment.weight
-            except (FrameError, MalformedError):
+            except FrameError, MalformedError:
                 continue  # as a node would: what cannot be read changes nothing
         return received
 

@@ -25,7 +25,7 @@ def objects_card(
 
     `boxes` has an array [m, 5] for each image: the class, and left, top, right and bottom in fractions.
     """
-    figures = "".join(map(_figure, images, grids, boxes))
+    figures = "".join(map(_figure, images, grids, boxes, strict=True))
     return (
         f"<h2>Images as the model gets them</h2>{legend(names, 'Outlines are boxes; filled cells are the targets.')}"
         f'<div class="card" style="display:flex;flex-wrap:wrap;gap:8px">{figures}</div>'

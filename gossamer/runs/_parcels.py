@@ -14,14 +14,13 @@ import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields, is_dataclass, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import MIRROR, Experiment, digest
 from gossamer.experiment._named_files import named_files, with_files
 
-T = TypeVar("T")
 Fetch = Callable[[Any], Any]  # returns what a reference into the store stands for
 
 _IS_IN_PLACE: Final[dict[tuple[str, int], bool]] = {}  # what this process has found, by study and parcel
@@ -44,7 +43,7 @@ class Delivery:
     study: str
     parcels: tuple[_Parcel, ...]
 
-    def call(self, function: Callable[..., T], experiment: Experiment, more: Sequence[Any], fetch: Fetch) -> T:
+    def call[T](self, function: Callable[..., T], experiment: Experiment, more: Sequence[Any], fetch: Fetch) -> T:
         """Call a function of the experiment on this machine; messages name the original files. Raises RunError."""
         if all(self._is_in_place(parcel, fetch) for parcel in self.parcels):
             return function(experiment, *more)
@@ -119,7 +118,7 @@ def _unpack(parcel: _Parcel, mirror: Path, fetch: Fetch) -> None:
         mark.write(b"unpacked\n")
 
 
-def with_original_paths(result: T, mirror: Path | None) -> T:
+def with_original_paths[T](result: T, mirror: Path | None) -> T:
     """Let the messages in a result name the user's files instead of their copies in a mirror."""
     return result if mirror is None else cast("T", _without(str(mirror), result))
 

@@ -7,15 +7,13 @@ import socket
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 from gossamer.runs._parcels import Delivery, Sender, remove_copies
 from gossamer.runs._ray_home import other_home, return_home
-
-T = TypeVar("T")
 
 _KNOCK_S = 5.0
 _TIDY_S = 20.0  # to wait for the machines to remove their copies of files
@@ -78,7 +76,7 @@ class RayWorkers:
             tasks = [remote.options(scheduling_strategy=one).remote(self._sender.study) for one in on_each]
             self._ray.wait(tasks, num_returns=len(tasks), timeout=_TIDY_S)
 
-    def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
+    def map[T](self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
         """Yield the number of each call and what it returned, in the order in which they end."""
         remote = self._ray.remote(num_cpus=1)(_call)
         numbers = {remote.remote(function, self._delivery(call), *call): number for number, call in enumerate(calls)}
@@ -94,7 +92,7 @@ class RayWorkers:
         return self._sender.send(call[0]) if call and isinstance(call[0], Experiment) else None
 
 
-def _call(function: Callable[..., T], delivery: Delivery | None, *arguments: Any) -> T:
+def _call[T](function: Callable[..., T], delivery: Delivery | None, *arguments: Any) -> T:
     """Make a call on a worker."""
     import ray
 

@@ -31,7 +31,7 @@ def weights_in_state(run: Run) -> F32 | None:
     try:
         crcs = run.columns["weights_crc"][-1].tolist()
         return saved_weights(run.folder / STATE, crcs, run.experiment.network.parameters)
-    except (RunError, OSError):  # They can still be computed.
+    except RunError, OSError:  # They can still be computed.
         return None
 
 

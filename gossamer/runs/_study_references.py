@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from gossamer._results.references import stored_references
 from gossamer._study import ReferenceCache, References, Trial, grouped, ranking, reference_key
@@ -17,8 +17,6 @@ from gossamer.runs._metrics.references import missing_references, train_referenc
 from gossamer.runs._parcels import with_original_paths
 from gossamer.runs.cores import Workers
 from gossamer.runs.watching import Watcher
-
-_T = TypeVar("_T")
 
 
 def find_references(found: Found, cache: ReferenceCache, workers: Workers | None, watcher: Watcher) -> References:
@@ -67,7 +65,7 @@ class _Finder:
             self.cache.save(key, scores[key])
         return [(trial, scores[key]) for trial, key in keyed if scores[key]]
 
-    def _results(self, work: Callable[..., _T | str], calls: dict[str, Any]) -> Iterator[tuple[str, _T]]:
+    def _results[T](self, work: Callable[..., T | str], calls: dict[str, Any]) -> Iterator[tuple[str, T]]:
         """Yield the keys and results of the calls that succeed, and note the others."""
         if not calls:
             return

@@ -13,19 +13,18 @@ from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import Connection
 from queue import Empty, SimpleQueue
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from gossamer._system import IS_WINDOWS, WAIT_S, system
 from gossamer.errors import RunError
 
-T = TypeVar("T")
 _WINDOWS_JOBS_MAX: Final = 61  # that ProcessPoolExecutor takes there
 
 
 class Workers(Protocol):
     """Call a function on many arguments, several at once."""
 
-    def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
+    def map[T](self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
         """Yield the number of each call and what it returned, in the order in which they end."""
         ...
 
@@ -54,7 +53,7 @@ class _Cores:
     def __init__(self, pool: ProcessPoolExecutor) -> None:
         self._pool = pool
 
-    def map(self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
+    def map[T](self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
         with system.interrupts_held():  # workers start here, and inherit that; an interrupt is the parent's
             numbers: dict[Future[T], int] = {self._pool.submit(function, *call): i for i, call in enumerate(calls)}
         ended: SimpleQueue[Future[T]] = SimpleQueue()

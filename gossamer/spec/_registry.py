@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from enum import IntEnum
 from importlib import import_module
-from typing import TypeVar
-
-_Base = TypeVar("_Base")
 
 
-def implementation(base: type[_Base], member: IntEnum) -> type[_Base]:
+def implementation[Base](base: type[Base], member: IntEnum) -> type[Base]:
     """Return the subclass of `base` for a member: that of LOG_MEL is `LogMel` in `log_mel.py` of the base's package."""
     module = import_module(f"{base.__module__}.{member.name.lower()}")
-    found: type[_Base] = getattr(module, member.name.title().replace("_", ""))
+    found: type[Base] = getattr(module, member.name.title().replace("_", ""))
     return found

@@ -61,7 +61,7 @@ class CountedCycles:
     def by_phase(self, node: int, steps: float, counted: list[int]) -> F64:
         """Return the predicted cycles of a round, and those of its counted instructions, [2, PHASES]."""
         instructions, cycles = self.expected(node, steps)
-        converted = list(map(self._cycles, counted, instructions, cycles))
+        converted = list(map(self._cycles, counted, instructions, cycles, strict=True))
         converted[_EVALUATE] = 0.0
         return np.array([cycles, converted])
 

@@ -83,7 +83,7 @@ class Workload:
         try:
             values = {"oversize_bytes": 0, **values}  # Releases before 0.9.0 did not store it.
             arrays = [np.broadcast_to(np.asarray(values[item.name], np.float64), nodes) for item in fields(cls)]
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             return None
         return cls(*arrays) if np.isfinite(arrays).all() else None
 

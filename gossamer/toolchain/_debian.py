@@ -129,7 +129,7 @@ def _connection() -> str:
 def _output(command: Sequence[str], folder: Path | None = None) -> str:
     try:
         return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=_TIMEOUT_S).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
 
 

@@ -60,7 +60,7 @@ class Network:
             stored = json.loads((out / NETWORK).read_bytes())
             logins = {user: str(password) for user, password in stored.pop("logins", {}).items()}
             return cls(**{key: str(value) for key, value in stored.items()}, logins=logins)
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             raise RunError("is damaged", str(out / NETWORK), "delete it, and give --wifi and --broker again") from None
 
     @property

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Container, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from itertools import islice
+from itertools import batched
 from typing import IO, Any, Final
 
 import numpy as np
@@ -71,7 +71,7 @@ class RaggedError(Exception):
 
 def in_blocks(rows: Iterator[Row]) -> Iterator[Block]:
     """Group rows of equal width."""
-    while batch := list(islice(rows, BLOCK_ROWS)):
+    for batch in batched(rows, BLOCK_ROWS, strict=False):
         lines, cells = zip(*batch, strict=True)
         yield Block(lines, list(zip(*cells, strict=True)))
 
@@ -100,9 +100,8 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
     width, or a row that may be empty. It returns the last line read, or None at the end of the text.
     """
     width = len(sheet.names)
-    cell = f'[^{sheet.separator}"#\r\n]*'
-    # Possessive groups would be faster, but Python 3.11.2 lets them match incomplete lines.
-    regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}\n)+")
+    cell = f'[^{sheet.separator}"#\r\n]*+'
+    regular = re.compile(f"(?:-?[0-9A-Za-z]{cell}(?:[{sheet.separator}]{cell}){{{width - 1}}}+\n)++")
     header = f"\n{sheet.separator.join(sheet.header)}\n"
     with sheet.text.open() as stream:
         for _ in range(lines_read):

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
-from itertools import compress, islice
+from itertools import batched, compress
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -73,7 +73,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         table = _Table(sheet, columns, mark, findings)
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
         rows = _whole_rows(sheet, capture is not None, findings, where)
-        while batch := list(islice(rows, _BATCH_CELLS // len(sheet.names) + 1)):
+        for batch in batched(rows, _BATCH_CELLS // len(sheet.names) + 1, strict=False):
             table.extend(*zip(*batch, strict=True))
             report_lines(batch[-1][0], lines)
         table.settle_faults(where)

@@ -88,7 +88,7 @@ def _start(file: Path) -> bytes | None:
     try:
         with open_unpacked(file) as stream:
             return stream.read(_START_BYTES).replace(b"\0", b"")
-    except (EOFError, OSError, zlib.error):
+    except EOFError, OSError, zlib.error:
         return None
 
 

@@ -67,7 +67,7 @@ def _plain(value: Any) -> int | str:
         return int(found[1]) if found else word
     try:
         return int(value) if value == int(value) else str(value)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return str(value)
 
 

@@ -27,7 +27,7 @@ def read_leaf(content: bytes, data: DataSection, findings: Findings, labels: Lab
         users = {user: (own["x"], own["y"]) for user, own in json.loads(content)["user_data"].items()}
     except (ValueError, RecursionError) as error:
         refuse(f"is not valid JSON: {error}", "give a file that LEAF's preprocess.sh wrote")
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         refuse("is not in LEAF's format", 'it needs "user_data", with "x" and "y" for each user')
     features: list[NDArray[np.float64]] = []
     y: list[Any] = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -14,11 +14,9 @@ from gossamer.models.files._check import finite_features
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Raw
 
-_Content = TypeVar("_Content")
 
-
-def read_several(
-    contents: Sequence[_Content], data: DataSection, findings: Findings, read: Callable[[_Content], Raw]
+def read_several[Content](
+    contents: Sequence[Content], data: DataSection, findings: Findings, read: Callable[[Content], Raw]
 ) -> Raw:
     """Read each of `data.file` and `data.test_file`, and join their samples. Raises: UnreadableError."""
     if len(contents) == 1:

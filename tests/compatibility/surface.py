@@ -108,7 +108,7 @@ def _rows(section: str) -> Iterator[tuple[str, str]]:
 def _resolve(name: str) -> Any:
     try:
         return pkgutil.resolve_name(name)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return _MISSING
 
 

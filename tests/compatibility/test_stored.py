@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import json
 import shutil
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -37,8 +36,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def unpack(name: str) -> None:
-    """By tar: Python's own asks for a `filter` from 3.12 on, which Debian 12's 3.11.2 does not know."""
-    subprocess.run(["tar", "--no-same-owner", "-xf", f"{name}.tar.gz"], check=True)
+    shutil.unpack_archive(f"{name}.tar.gz")
 
 
 @pytest.mark.long

@@ -33,7 +33,7 @@ def quantized(model: onnx.ModelProto, folder: Path, **samples: Array) -> Graph:
 def both(model: onnx.ModelProto, graph: Graph, *samples: Array, output: int = 0) -> tuple[Array, Array]:
     """Return an output of ONNX Runtime on the file, and of tflite-micro on the quantized graph."""
     run, rows = onnx_runtime.runner(model.SerializeToString(), converted(model)), list(zip(*samples, strict=True))
-    answer = oracle.run(write_tflite(graph), [list(map(quantize, row, graph.inputs)) for row in rows])
+    answer = oracle.run(write_tflite(graph), [list(map(quantize, row, graph.inputs, strict=True)) for row in rows])
     ours = [source.real(outputs[output], graph.outputs[output]) for outputs in answer.outputs]
     return np.array([run(row)[output] for row in rows]), np.array(ours)
 

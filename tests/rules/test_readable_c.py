@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import numpy as np
@@ -129,8 +128,6 @@ def test_no_text_gets_out_of_its_comment(compiler: str, tmp_path: Path) -> None:
     if not shutil.which(compiler):
         pytest.skip(f"no {compiler} here")
     texts = ["*/ out /* in", "**//**/", "/ a *", "*\\\n/ out", "*\\ \r/ out", "a ??/\n???/", "a \0 \u202e b \\"]
-    if sys.version_info < (3, 13):  # Later versions refuse such a docstring themselves.
-        texts.append("\ud800")
     methods = [f"    def f{number}(self) -> None:\n        {text!r}\n" for number, text in enumerate(texts)]
     calls = [f"        self.f{number}()  # */ out /* ??/\n" for number in range(len(texts))]
     text = "from gossamer.rules import *\nclass Mine(Rules):\n    '*/ out'\n    def share(self):\n"

@@ -37,7 +37,7 @@ def test_a_quota_counts(
     for name, text in {"self": groups, **files}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(64)), raising=False)
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 64)
     monkeypatch.setattr(gossamer._util.processors, "_GROUPS", tmp_path / "self")
     monkeypatch.setattr(gossamer._util.processors, "_MOUNTS", tmp_path)
     assert processors() == count
@@ -45,6 +45,5 @@ def test_a_quota_counts(
 
 def test_elsewhere_there_are_no_control_groups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(gossamer._util.processors, "_GROUPS", tmp_path / "none")
-    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
-    monkeypatch.setattr(os, "cpu_count", lambda: 3)
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 3)
     assert processors() == 3

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from gossamer.codegen.ir import Activation, DType, Graph, Operator, Options, Quantization, Tensor
 from tests.tflite.single import of_operators, quantized
 
-T = TypeVar("T")
 SIZE_MOST = 1500  # elements of a tensor, so that hundreds of models are compared in seconds
 
 NASTY = ["*/ int x; /*", "//", "\\", "??/", '"', "'", "%s%n", "#if 0", "{}", "größe;模型", "<b>&amp;", " ", "@" * 300]
@@ -55,7 +54,7 @@ class Drawing:
     def integer(self, least: int, most: int) -> int:
         return int(self.random.integers(least, most, endpoint=True))
 
-    def pick(self, choices: Sequence[T]) -> T:
+    def pick[T](self, choices: Sequence[T]) -> T:
         return choices[int(self.random.integers(len(choices)))]
 
     def pair(self, least: int, most: int) -> tuple[int, int]:

@@ -59,7 +59,7 @@ def filters(draw: Drawn, size: int, least: int = -32768) -> Graph:
 def bank(bins: int, edges: ArrayLike, falling: ArrayLike, rising: ArrayLike) -> Graph:
     """Make filters whose bands follow each other, given both weights of every bin."""
     firsts, widths = np.asarray(edges)[:-1], np.diff(edges)
-    given = [plain("x", [bins], U32), *map(table, "wufsn", (falling, rising, firsts, firsts, widths))]
+    given = [plain("x", [bins], U32), *map(table, "wufsn", (falling, rising, firsts, firsts, widths), strict=False)]
     return signal("FilterBank", given, plain("y", [len(widths) - 1], U64), num_channels=len(widths) - 1)
 
 

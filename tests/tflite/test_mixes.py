@@ -99,7 +99,7 @@ def errors(graph: Graph, types: list[DType], end: DType) -> dict[str, float]:
     chosen = {operator.output: types[number % len(types)] for number, operator in enumerate(folded.operators)}
     mix = Mix(chosen, dict.fromkeys(folded.inputs, end), ranges)
     mixed = parse_model(write(to_mixed(folded, {t: fitted(np.array(ends)) for t, ends in ranges.items()}, mix)), "net")
-    given = [list(map(quantize, each, mixed.inputs)) for each in inputs]
+    given = [list(map(quantize, each, mixed.inputs, strict=True)) for each in inputs]
     (found,), theirs = ours([mixed], [given]), tflite_micro(compile_graph(mixed).graph, given)
     assert all(
         a.tobytes() == b.tobytes()

@@ -155,7 +155,7 @@ def test_random_models_either_stream_with_equal_outputs_or_are_refused() -> None
             graph = streamed(original)
             if seed % 3 == 0:
                 graph = streamed(original, 2 * max(graph.inputs[0].shape[1:3]))
-        except (ModelError, OperatorError):
+        except ModelError, OperatorError:
             continue
         counts[original.name.split("_")[0]] += 1
         cases.append((seed, write(original), write(graph), *signal(original, graph, seed)))

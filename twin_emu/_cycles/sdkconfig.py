@@ -5,12 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TypeVar
 
 from gossamer.errors import GossamerError
 from gossamer.twin_emu._cycles.board import Board
-
-T = TypeVar("T")
 
 
 def read_board(path: Path, *, uses_psram: bool = False, cores: int = 1) -> Board:
@@ -26,7 +23,7 @@ def read_board(path: Path, *, uses_psram: bool = False, cores: int = 1) -> Board
         raise GossamerError(f"is for the {target[1]}", str(path), "run idf.py set-target esp32s3")
     chosen = re.findall(r"^CONFIG_(\w+)=y\s*$", text, re.MULTILINE)
 
-    def choice(prefix: str, pattern: str, default: str, known: Mapping[str, T]) -> T:
+    def choice[T](prefix: str, pattern: str, default: str, known: Mapping[str, T]) -> T:
         given = [found[1] for name in chosen if (found := re.fullmatch(f"{prefix}_({pattern})", name))]
         word = given[-1] if given else default
         if word not in known:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.hil.bench import Contents, Port
@@ -27,8 +27,6 @@ from gossamer.twin_emu._machines.flash import SLOTS, address, replacing, save_sl
 from gossamer.twin_emu._machines.monitor import Monitor
 from gossamer.twin_emu._machines.processes import ProcessEmulators
 from gossamer.twin_emu.firmware import identity, node_image
-
-Result = TypeVar("Result")
 
 _READ_BYTES: Final = 1 << 12
 _WAITING_BYTES: Final = 1 << 16  # one way; then the other end has to wait, as on USB
@@ -209,7 +207,7 @@ class _Pump(threading.Thread):
         self._selector.register(self._wake_reader, selectors.EVENT_READ)
         self.start()
 
-    def do(self, work: Callable[[], Result]) -> Result:
+    def do[Result](self, work: Callable[[], Result]) -> Result:
         """Do something in the thread, and wait for it."""
         done: Future[Result] = Future()
 

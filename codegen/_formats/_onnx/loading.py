@@ -30,7 +30,7 @@ def load(data: bytes, path: Path) -> onnx.ModelProto:
     """Return a model that holds all its data and has no local functions. Raises ModelError."""
     try:
         model = onnx.load_model_from_string(data)
-    except (DecodeError, UnicodeDecodeError):
+    except DecodeError, UnicodeDecodeError:
         raise ModelError("this is not an ONNX file, or it is truncated", str(path), "copy or export it again") from None
     if not model.graph.output:
         raise ModelError("this is not an ONNX model: it has no outputs", str(path), "copy or export it again")

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 import onnx
 
 from gossamer.codegen._formats._onnx import folding
 from gossamer.codegen._formats._onnx.network import Network, Node
-
-_Key = TypeVar("_Key")
 
 
 def end_model_before(model: onnx.ModelProto, refused: Iterable[onnx.NodeProto]) -> None:
@@ -36,9 +33,9 @@ def network_before(network: Network, refused: Iterable[Node]) -> Network:
     return replace(network, nodes=[network.nodes[number] for number in kept], outputs=outputs)
 
 
-def _remaining(
-    links: Sequence[tuple[Sequence[_Key], Sequence[_Key]]], refused: Collection[_Key], outputs: Iterable[_Key]
-) -> tuple[list[int], list[_Key]]:
+def _remaining[Key](
+    links: Sequence[tuple[Sequence[Key], Sequence[Key]]], refused: Collection[Key], outputs: Iterable[Key]
+) -> tuple[list[int], list[Key]]:
     """Return the numbers of the nodes that remain and the new outputs, given what each node reads and writes."""
     lost = {key for key in refused if key}
     wanted = set(outputs)

@@ -61,13 +61,13 @@ def _axes(node: Node, sizes: Sequence[int], counts: Sequence[int], taps: Sequenc
     strides, dilations = (attributes.get(name) or [1] * rank for name in ("strides", "dilations"))
     pads = attributes.get("pads") or [0] * 2 * rank
     require(
-        len(taps) == len(strides) == len(dilations) == rank and len(pads) == 2 * rank,
+        len(counts) == len(taps) == len(strides) == len(dilations) == rank and len(pads) == 2 * rank,
         "its window has the wrong number of axes",
     )
     require(list(attributes.get("kernel_shape", taps)) == list(taps), "kernel_shape does not match its weights")
     numbers = (*counts, *taps, *strides, *dilations)
     require(min(numbers) >= 1 and min(pads) >= 0 and max(*numbers, *pads) <= _SIDE_MOST, "its window does not fit")
-    axes = list(map(_Axis, sizes, counts, taps, strides, dilations, pads[:rank], pads[rank:]))
+    axes = list(map(_Axis, sizes, counts, taps, strides, dilations, pads[:rank], pads[rank:], strict=True))
     if attributes["auto_pad"] in ("SAME_UPPER", "SAME_LOWER"):
         axes = [_centred(axis, attributes["auto_pad"]) for axis in axes]
     return axes[0] if rank == 2 else _Axis(), axes[-1]

@@ -5,16 +5,15 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterable, Iterator, Sized
-from typing import Final, TypeVar
+from typing import Final
 
 from rich.console import Console
 from rich.progress import track
 
-T = TypeVar("T")
 _QUIET_S: Final = 10  # between lines
 
 
-def tracked(items: Iterable[T], stage: str, total: int | None = None) -> Iterator[T]:
+def tracked[T](items: Iterable[T], stage: str, total: int | None = None) -> Iterator[T]:
     """Yield the items; `total` is needed if they have no length."""
     count = len(items) if isinstance(items, Sized) else total or 1
     if sys.stderr.isatty():

@@ -116,7 +116,7 @@ def _alignment(path: Path, spectra: Spectra, spelled: Spelled, seed: int) -> Ali
     try:
         with np.load(path) as stored:
             return Alignment(stored["units"], stored["words"])
-    except (OSError, ValueError, EOFError, zipfile.BadZipFile):  # not yet written, or damaged
+    except OSError, ValueError, EOFError, zipfile.BadZipFile:  # not yet written, or damaged
         alignment = align(spectra, spelled, seed)
     with whole_file(path) as partial:
         np.savez(partial, units=alignment.units, words=alignment.words)

@@ -107,7 +107,7 @@ def open_spectra(path: Path) -> Spectra | None:
         if not starts[-1]:
             return Spectra(np.empty((0, LINES), np.uint16), starts)
         return Spectra(np.asarray(np.memmap(path, np.uint16, "r", shape=(int(starts[-1]), LINES))), starts)
-    except (OSError, ValueError, EOFError):
+    except OSError, ValueError, EOFError:
         return None
 
 

@@ -8,11 +8,10 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from gossamer.errors import Problem
 
-T = TypeVar("T")
 MIRROR = "gossamer-mirror"  # a folder that holds copies of files, each under its whole path
 _KINDS: dict[type, str] = {list: "a list", dict: "an object", str: "a string"}
 
@@ -114,7 +113,7 @@ def read_json(path: Path) -> Any:
         raise MalformedError(f"is not valid JSON: {error}", "export it again") from error
 
 
-def member(table: Any, key: str, kind: type[T], mend: str) -> T:
+def member[T](table: Any, key: str, kind: type[T], mend: str) -> T:
     """Return a list, object or string in a JSON object. Raises: MalformedError."""
     value = table.get(key) if isinstance(table, Mapping) else None
     if not isinstance(value, kind):
@@ -126,7 +125,7 @@ def numbers(values: Any) -> list[float]:
     """Return a list of finite numbers, which may be written as strings; an empty one for anything else."""
     try:
         found = [float(value) for value in values] if isinstance(values, list) else []
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return []
     return found if all(map(math.isfinite, found)) else []
 

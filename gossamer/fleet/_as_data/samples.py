@@ -130,7 +130,7 @@ def _collect(fleet: Fleet, with_weights: bool) -> BoardSamples:
         is_test=np.array(is_test),
         scaling=scaling_of(image),
         has_truth=np.array(list(map(has_truth, traces))),
-        is_taught_later=np.array(list(map(_is_taught_after, traces, splits_ms))),
+        is_taught_later=np.array(list(map(_is_taught_after, traces, splits_ms, strict=True))),
         lessons_ms=np.array(lessons_ms, np.int64),
         tests_ms=np.array(tests_ms, np.int64),
         notes=np.array(list(dict.fromkeys(warnings)), np.str_),

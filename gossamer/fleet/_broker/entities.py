@@ -58,5 +58,5 @@ def replacing(earlier: bytes, message: dict[str, Any]) -> dict[str, Any]:
 def _components(payload: bytes) -> Components:
     try:
         return {key: dict(part) for key, part in json.loads(payload)["components"].items() if "platform" in part}
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         return {}

@@ -73,7 +73,7 @@ def _entries(model: Any) -> list[Any]:
 def _parse(text: bytes) -> SpeechEntry:
     try:
         entry = SpeechEntry(**json.loads(text))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         entry = None
     if (
         entry is None

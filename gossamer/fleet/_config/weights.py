@@ -62,7 +62,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
     try:
         model, has_front = _read(source)
         rewriter = Rewriter(model)
-    except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile):
+    except OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile:
         return None
     rewriter.fold()
     if not has_front and order != "by_channel" and isinstance(front, dict) and front.get("kind") == "raw":

@@ -30,7 +30,7 @@ def reads_by_reading(model: Mapping[str, Any], front: Any) -> bool:
         case {"kind": "raw", "channels": int(channels), "window": int(window)}:
             try:
                 return Rewriter(model).slides_over_readings(channels, window)
-            except (ValueError, TypeError, IndexError, StopIteration, MisfitError):
+            except ValueError, TypeError, IndexError, StopIteration, MisfitError:
                 return False
     return False
 
@@ -49,5 +49,5 @@ def was_reordered(source: Path) -> bool:
         with (folder / "model.npz").open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
             front = json.loads(file["about"].item())["interface"]["front"]
         return bool(front and REORDERED.items() <= front.items())
-    except (OSError, EOFError, ValueError, TypeError, KeyError, AttributeError, zipfile.BadZipFile):
+    except OSError, EOFError, ValueError, TypeError, KeyError, AttributeError, zipfile.BadZipFile:
         return False  # Reading the weights reports a damaged run.

@@ -70,5 +70,5 @@ def _has_name(folder: Path, name: str) -> bool:
 def _has_boards(folder: Path) -> bool:
     try:
         return bool(Register.read(folder).macs)
-    except (GossamerError, OSError):
+    except GossamerError, OSError:
         return True

@@ -124,7 +124,7 @@ class Preview:
         classes = tuple(self._classes[np.unique(self._taught.y)].tolist())
         given = Given.of_fleet(self._fleet, self._scaling, weights).with_outlines(self._stored(self._taught), names)
         model = given.model | {"layers": [*self._layers[:-1], len(classes)]}
-        rows = frozenset(map(row_checksum, self._taught.x, names))
+        rows = frozenset(map(row_checksum, self._taught.x, names, strict=True))
         return replace(
             given, model=model, classes=classes, rows=rows, is_from_tables=True, trained_on=TrainedOn.counting(names)
         )

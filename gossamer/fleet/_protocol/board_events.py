@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, Final, Generic, Self, TypeVar, overload
+from typing import Any, Final, Self, overload
 
 from gossamer.fleet._protocol.messages import KINDS, TIME_BYTES, Line, time_of
 
 _FIRST_FIELDS: Final = 3
-_T = TypeVar("_T")
 
 
-class _Field(Generic[_T]):
+class _Field[T]:
     """A property of `Event` that returns the message's field of the same name."""
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -22,14 +21,14 @@ class _Field(Generic[_T]):
     def __get__(self, event: None, owner: type) -> Self: ...
 
     @overload
-    def __get__(self, event: Event, owner: type) -> _T: ...
+    def __get__(self, event: Event, owner: type) -> T: ...
 
-    def __get__(self, event: Event | None, owner: type) -> Self | _T:
+    def __get__(self, event: Event | None, owner: type) -> Self | T:
         if event is None:
             return self
         if (place := self._places.get(event.kind)) is None:
             raise AttributeError(f"{event} has no field {self._name!r}")
-        value: _T = event.values[place] if place < _FIRST_FIELDS else event.more[place - _FIRST_FIELDS]
+        value: T = event.values[place] if place < _FIRST_FIELDS else event.more[place - _FIRST_FIELDS]
         return value
 
 

@@ -147,7 +147,7 @@ class _Life:
                 data = pack_frame(parse_frame(data, None), KEY)
                 self._taken.append((ms, self._round, *_fingerprint(data)))
                 self.found.frames += 1
-        except (FrameError, MalformedError):
+        except FrameError, MalformedError:
             return None  # the board could not read it either
         return None if self._twin.follow(kind, data) else f"the note {kind.name} cannot follow those before it"
 

@@ -33,7 +33,7 @@ def plain_layout(path: Path) -> Layout | None:
         return None
     try:
         columns = [column_of(place, name) for place, name in enumerate(_names(path))]
-    except (OSError, UnicodeDecodeError, csv.Error):
+    except OSError, UnicodeDecodeError, csv.Error:
         return None
     roles = {column.name: column for column in columns if column.name in ("ms", "label", "truth")}
     pins = {int(pin[1]): column for column in columns if (pin := _PIN.fullmatch(column.name))}

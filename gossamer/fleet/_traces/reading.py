@@ -104,7 +104,7 @@ def read_recording(path: Path, wanted: Wanted, reference: Reference | None = Non
             raise
         try:
             found = _read(path, wanted, reference, plain)
-        except (RunError, UnicodeDecodeError):
+        except RunError, UnicodeDecodeError:
             raise error from None
         names = ", ".join(repr(column.name) for column in plain.channels)
         what = f"is read as a plain table with the channels {names}, in this order"

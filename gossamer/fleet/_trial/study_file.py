@@ -76,7 +76,7 @@ class FleetOutcome(BaseModel, frozen=True):
             stored = json.loads(path.read_bytes())
             check_format(stored["format"], _FORMAT, path)
             return cls.model_validate(stored)
-        except (OSError, ValueError, TypeError, KeyError):
+        except OSError, ValueError, TypeError, KeyError:
             return None
 
     def write(self, path: Path) -> None:

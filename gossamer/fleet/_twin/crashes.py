@@ -30,7 +30,7 @@ def _places(program: Path, addresses: list[int]) -> list[str]:
     command = ["addr2line", "-f", "-i", "-p", "-s", "-e", str(program), *map(hex, addresses)]
     try:
         done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=_DECODE_WAIT_S)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return []
     places = dict.fromkeys(f"{line} in {function}" for function, line in _PLACE.findall(done.stdout))
     return list(places)[:_PLACES_SHOWN]

@@ -127,7 +127,7 @@ def _formula(code: Code, operation: Operation, values: Sequence[Expr]) -> Expr:
         case "minimum" | "maximum" | "power" if kind == "u32":
             name = "whole_power" if name == "power" else name[:3]
         case "position":
-            values = [*map(numbers.from_end, values[:2], values[2:]), *values[2:]]
+            values = [*map(numbers.from_end, values[:2], values[2:], strict=False), *values[2:]]
     return tree.Call(kind, name, tuple(values), at=at)
 
 

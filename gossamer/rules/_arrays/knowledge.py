@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Callable, Hashable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.numbers import NOWHERE
@@ -16,8 +16,6 @@ from gossamer.rules._arrays.sizes import Size, either
 from gossamer.rules._arrays.values import Root
 from gossamer.rules._irregular import Irregular
 from gossamer.rules._tree import Expr
-
-_Fact = TypeVar("_Fact")
 
 
 class Passed(NamedTuple):
@@ -31,7 +29,10 @@ class Passed(NamedTuple):
 
     def joined(self, other: Passed) -> Passed:
         """Return what holds for both."""
-        shape, bounds = tuple(map(common, self.shape, other.shape)), tuple(map(either, self.bounds, other.bounds))
+        shape, bounds = (
+            tuple(map(common, self.shape, other.shape, strict=False)),
+            tuple(map(either, self.bounds, other.bounds, strict=False)),
+        )
         capacity, partition = either(self.capacity, other.capacity), common(self.partition, other.partition)
         return Passed(shape, bounds, capacity, self.roots | other.roots, partition)
 
@@ -53,7 +54,7 @@ class Knowledge:
         """Return a fact."""
         return self._facts.get(key, default)
 
-    def learn(self, key: Hashable, fact: _Fact, join: Callable[[_Fact, _Fact], _Fact], at: ast.AST = NOWHERE) -> _Fact:
+    def learn[Fact](self, key: Hashable, fact: Fact, join: Callable[[Fact, Fact], Fact], at: ast.AST = NOWHERE) -> Fact:
         """Add what holds in one place, and return what holds in all."""
         found = join(self._facts[key], fact) if key in self._facts else fact
         if key not in self._facts or found != self._facts[key]:
@@ -61,6 +62,6 @@ class Knowledge:
         return found
 
 
-def common(a: _Fact | None, b: _Fact | None) -> _Fact | None:
+def common[Fact](a: Fact | None, b: Fact | None) -> Fact | None:
     """Return a value if both are equal, and otherwise None."""
     return a if a == b else None

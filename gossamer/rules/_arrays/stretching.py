@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import reduce
-from typing import TypeVar
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import reductions
@@ -15,8 +14,6 @@ from gossamer.rules._arrays.values import Elements, Index, Lazy, rearranged
 from gossamer.rules._irregular import broadcasts, has_axis
 from gossamer.rules._operations import Operation
 from gossamer.rules._tree import Expr
-
-_Item = TypeVar("_Item")
 
 
 def operands(frame: Frame, operation: Operation) -> list[Value]:
@@ -63,7 +60,7 @@ def _stretched(frame: Frame, array: Elements, axis: int, length: Expr, bound: Si
     return rearranged(array, _with(array.shape, axis, length), _with(array.bounds, axis, bound), source)
 
 
-def _with(items: Sequence[_Item], axis: int, item: _Item) -> tuple[_Item, ...]:
+def _with[Item](items: Sequence[Item], axis: int, item: Item) -> tuple[Item, ...]:
     return tuple(item if position == axis else old for position, old in enumerate(items, -len(items)))
 
 

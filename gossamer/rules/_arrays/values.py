@@ -84,7 +84,7 @@ class View(Elements):
 
     def address(self, index: Index) -> Expr:
         """Return the position of an element in `base`."""
-        return reduce(add, map(multiply, index, self.strides), self.offset)
+        return reduce(add, map(multiply, index, self.strides, strict=False), self.offset)
 
     def window(self, offset: Expr, length: Expr) -> tree.Window:
         """Return a part of `base`."""

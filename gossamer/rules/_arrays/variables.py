@@ -60,10 +60,10 @@ class _Layout(NamedTuple):
             self.element,
             common(self.base, other.base),
             common(self.offset, other.offset),
-            tuple(map(common, self.shape, other.shape)),
-            tuple(map(common, self.strides, other.strides)),
+            tuple(map(common, self.shape, other.shape, strict=False)),
+            tuple(map(common, self.strides, other.strides, strict=False)),
             self.is_contiguous and other.is_contiguous,
-            tuple(map(either, self.bounds, other.bounds)),
+            tuple(map(either, self.bounds, other.bounds, strict=False)),
             either(self.capacity, other.capacity),
             common(self.partition, other.partition),
         )
@@ -133,7 +133,7 @@ class ArrayVariables:
             return known or tree.Local("u32", f"{tree.stem(name)}_{what}#{name}", at=NOWHERE)
 
         is_matrix = len(layout.shape) == 2
-        shape = tuple(map(number, layout.shape, ("rows", "columns") if is_matrix else ("length",)))
+        shape = tuple(map(number, layout.shape, ("rows", "columns") if is_matrix else ("length",), strict=False))
         steps = ("row_stride", "stride") if is_matrix else ("stride",)
         roots = tuple(replace(self._knowledge.arrays[root], at=at) for root in sorted(target.roots))
         pointer = tree.Pointer(f"{layout.element}[]", "variable", name, ZERO, roots, at=at)
@@ -145,7 +145,9 @@ class ArrayVariables:
             borrows=target.borrows,
             base=replace(layout.base, at=at) if layout.base else pointer,
             offset=number(layout.offset, "offset"),
-            strides=strides_of(shape) if layout.is_contiguous else tuple(map(number, layout.strides, steps)),
+            strides=strides_of(shape)
+            if layout.is_contiguous
+            else tuple(map(number, layout.strides, steps, strict=False)),
             roots=target.roots,
             partition=layout.partition,
         )

@@ -132,7 +132,7 @@ def names_in(side: int | str) -> set[str]:
 def _is_size(side: int | str, known: set[str]) -> bool:
     try:
         parts = list(ast.walk(ast.parse(str(side), mode="eval")))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return False
     is_whole = all(isinstance(n.value, int) for n in parts if isinstance(n, ast.Constant))
     return is_whole and all(isinstance(n, _SIZE_PARTS) for n in parts) and names_in(side) <= known

@@ -227,7 +227,7 @@ def load_or_draft(
             raise
         try:
             _DRAFTS[key] = Draft(path, name, text, role, refusal.problems, code)
-        except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python cannot read it either.
+        except SyntaxError, ValueError, RecursionError, MemoryError:  # Python cannot read it either.
             raise refusal from None
         return _DRAFTS[key]
     if may_run and translated.hash != recorded and (obstacles := list(left_out(translated.read))):

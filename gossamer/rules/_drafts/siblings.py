@@ -33,7 +33,7 @@ def sibling_names(path: Path, text: str) -> list[str]:
 def _imported_names(text: str) -> tuple[str, ...]:
     try:
         statements = list(ast.walk(ast.parse(text)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # Running the file reports these.
+    except SyntaxError, ValueError, RecursionError, MemoryError:  # Running the file reports these.
         return ()
     names = [alias.name for one in statements if isinstance(one, ast.Import) for alias in one.names]
     names += [one.module for one in statements if isinstance(one, ast.ImportFrom) and one.module and not one.level]

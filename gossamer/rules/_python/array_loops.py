@@ -117,7 +117,7 @@ class ArrayLoop:
         try:
             run.block(self.body, np.arange(len(numbers)))
             run.check_independence()
-        except (_DependentError, IndexError, NameError, RulesFaultError):
+        except _DependentError, IndexError, NameError, RulesFaultError:
             run.undo()
             self._hopeless = True
             return None
@@ -260,7 +260,7 @@ class _Run:
             return plain(*values)
         if name in _FUNCTIONS:
             return _FUNCTIONS[name](*values)
-        return np.array([*map(plain, *np.broadcast_arrays(*values))])
+        return np.array([*map(plain, *np.broadcast_arrays(*values), strict=True)])
 
     def _shared(self, piece: ast.expr) -> Any:
         """Return what a name or a field held before the loop."""

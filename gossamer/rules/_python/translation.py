@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 
@@ -39,8 +39,6 @@ from gossamer.rules._reading.typer import python_name
 from gossamer.rules._table import FUNCTIONS, KEYED, OF_DRAWS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.author import Rules
-
-_Node = TypeVar("_Node", bound=ast.AST)
 
 _OPERATORS: Final[dict[str, Any]] = {sign: kind for kind, sign in SIGNS.items()}
 _UNARY: Final = {"-": ast.USub, "not": ast.Not}
@@ -350,7 +348,7 @@ def _irregular(function: str, *arguments: ast.expr) -> ast.expr:
     return _call(ast.Attribute(_name("#irregular"), function, ast.Load()), *arguments)
 
 
-def _placed(node: _Node, at: ast.AST) -> _Node:
+def _placed[Node: ast.AST](node: Node, at: ast.AST) -> Node:
     """Put new nodes on the first line of some text, which is the one that C names in a fault."""
     line, waiting = getattr(at, "lineno", 0), list[ast.AST]([node])
     while line and waiting:

@@ -473,7 +473,7 @@ def _size(size: int | str, options: set[str], facts: Sequence[str], at: ast.AST)
     """Read the size of an array: numbers, options and facts, joined by + and *."""
     try:
         text = ast.parse(str(size), mode="eval").body
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return None
     if too_deep(Source("", ()), text):
         return None

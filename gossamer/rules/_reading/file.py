@@ -42,7 +42,7 @@ def read_text(path: Path, source: str) -> str:
         what, mend = f"is larger than {most:,} bytes", "keep only the rules in it"
     except OSError as error:
         what, mend = error.strerror or "cannot be read", "name a file: one_peer.py:OnePeer"
-    except (SyntaxError, UnicodeError, LookupError):
+    except SyntaxError, UnicodeError, LookupError:
         what, mend = "is not UTF-8 text, and does not declare its encoding correctly", "save it as UTF-8"
     raise RulesError([RulesProblem(source, 0, 0, 0, "", f"{path}: {what}", mend)])
 
@@ -101,7 +101,7 @@ class RuleFile:
             files = self._read_with(Stored())
             parents = {module: file.text for module, file in files.items() if module != OWN}
             return Stored(parents, self._computed(files)).block(self.text)
-        except (RecursionError, MemoryError):  # Reading the copy will say so.
+        except RecursionError, MemoryError:  # Reading the copy will say so.
             return ""
 
     def without_parents(self) -> str:

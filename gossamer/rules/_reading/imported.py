@@ -67,7 +67,7 @@ def _state(file: Path) -> object:
         if status.st_size > _COMPARED_BYTES_MAX:
             return status.st_size, status.st_mtime_ns
         return zlib.crc32(file.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 
@@ -89,7 +89,7 @@ def _listen() -> None:
 def _imported(text: str) -> tuple[str, ...]:
     try:
         statements = list(ast.walk(ast.parse(text)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # Reading the file reports these.
+    except SyntaxError, ValueError, RecursionError, MemoryError:  # Reading the file reports these.
         return ()
     names: list[str] = []
     for statement in statements:

@@ -92,7 +92,7 @@ class _Head:
 def _has_shape(target: ast.expr, item: _Item) -> bool:
     if isinstance(item, tuple):
         parts = target.elts if isinstance(target, ast.Tuple) else []
-        return len(parts) == len(item) and all(map(_has_shape, parts, item))
+        return len(parts) == len(item) and all(map(_has_shape, parts, item, strict=True))
     return isinstance(target, ast.Name)
 
 

@@ -51,7 +51,7 @@ def _as_array(value: Any) -> NDArray[Any] | None:
         return value if type(value) in (np.ndarray, np.memmap) else None
     try:
         return np.array(value)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

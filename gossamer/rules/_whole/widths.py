@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._table import KEYED, OF_DRAWS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules._whole.ranges import Place, Ranges, is_address, is_from_zero, place_of
 from gossamer.rules._whole.spans import I64, OF_TYPE, U32
-
-_Piece = TypeVar("_Piece", bound=Piece)
 
 # The functions of gs_rules_math.h, without the prefix gs_rules_whole_.
 _NAMES: Final = {"+": "add", "-": "sub", "*": "mul", "//": "div", "%": "mod", "<<": "left", ">>": "right"}
@@ -232,7 +230,7 @@ class _Method:
         """Return a length, an offset or a key, modulo 2^32."""
         return _as("u32", self._value(value))
 
-    def _narrow_parts(self, piece: _Piece) -> _Piece:
+    def _narrow_parts[P: Piece](self, piece: P) -> P:
         """Return a piece whose own whole numbers are all lengths or offsets."""
         changes: dict[str, Any] = {}
         for name, part in vars(piece).items():

@@ -76,7 +76,7 @@ def _columns(results: Any, nodes: int, metric: str) -> dict[str, Values]:
             raise ValueError(f"the name {name!r}, which is taken or not an identifier")
         try:
             values = np.asarray(given)
-        except (TypeError, ValueError, RuntimeError):  # ragged lists; tensors that need a gradient
+        except TypeError, ValueError, RuntimeError:  # ragged lists; tensors that need a gradient
             values = np.asarray(None)
         if values.dtype.kind not in "biuf":
             raise ValueError(f"{name!r} of type {type(given).__name__}, not a number or an array of numbers")

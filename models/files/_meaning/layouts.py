@@ -90,7 +90,7 @@ def _level(paths: Sequence[str], level: int) -> list[str]:
 
 def _namings(paths: Sequence[str]) -> dict[str, list[str]]:
     """Return the classes of the files by each label that gives several: a level of folders, or a word of the names."""
-    files = list(map(_without_word, _level(paths, 0), _level(paths, 1)))
+    files = list(map(_without_word, _level(paths, 0), _level(paths, 1), strict=True))
     fields = {FOLDERNAME: _level(paths, 1), **{f"{FOLDERNAME}:{level}": _level(paths, level) for level in (2, 3)}}
     fields[f"{FILENAME}:all"] = [_LEADING_TAKE.sub("", name) for name in files]
     if any(fields[FOLDERNAME]):  # Beside bus/ and car/, train/ is a class.
@@ -158,7 +158,7 @@ def _recurring_names(files: Sequence[str], folders: Sequence[str], is_asked: boo
         return None
     # A folder's name that its files repeat is usually the class, but not in room1/room1_tea.csv.
     if is_asked or len({_TAKE.sub("", folder) for folder in folders}) == 1:
-        files = list(map(_without_word, files, folders))
+        files = list(map(_without_word, files, folders, strict=True))
     names = [_TAKE.sub("", _LEADING_TAKE.sub("", name)) for name in files]
     folder_counts = Counter(name for name, folder in set(zip(names, folders, strict=True)) if folder)
     recurring = [name for name in names if folder_counts[name] > 1 and not _NO_CLASS.fullmatch(name)]

@@ -148,7 +148,7 @@ def test_an_untaught_class_is_named_unless_it_is_rehearsed_and_an_untested_one_a
 def test_rows_that_the_weights_have_learned_are_left_out_unless_there_are_no_others() -> None:
     given = write_project({"a": 4, "b": 3}, options="outlines = false\n", is_from_tables=True)
     rows, names = draw({"a": 4, "b": 3}, 0)
-    checksums = list(map(row_checksum, values_of(rows), names))
+    checksums = list(map(row_checksum, values_of(rows), names, strict=True))
     for learned, taught in (2, rows[2:]), (7, rows):
         write_learned_rows(load_fleet("fleet.toml"), replace(given, rows=frozenset(checksums[:learned])))
         started = job()

@@ -47,7 +47,7 @@ class Application:
             return cls(fleet, [read_sketch(files, macros) for files in sketches_in(fleet.path.parent)], {})
         try:
             program = read_compiled(app_sources(app), app_flags(app, next(iter(fleet.own.board), None)))
-        except (BuildError, RunError):  # The build reports that, unless it is for the chip alone.
+        except BuildError, RunError:  # The build reports that, unless it is for the chip alone.
             program = None
         settings = {name: value for name, (value, _) in project_settings(app).items()}
         return cls(fleet, None if program is None else [program], settings)

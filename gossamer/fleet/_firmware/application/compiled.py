@@ -62,7 +62,7 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
         )
     try:
         program = _read(compiler, [*_FLAGS, *flags], sources)
-    except (OSError, subprocess.SubprocessError):  # The build that follows explains an error in the source.
+    except OSError, subprocess.SubprocessError:  # The build that follows explains an error in the source.
         return None
     if not program.functions:  # The compiler has ignored -fstack-usage.
         return None

@@ -175,7 +175,7 @@ def number_of(expression: str, constants: Mapping[str, int]) -> int | None:
         sized = _SIZEOF.sub(lambda of: str(TYPE_BYTES.get(of[1], f"sizeof_{of[1] or of[2]}")), expression)
         plain = _SUFFIX.sub(r"\1", _CAST.sub("", sized))
         return _value(ast.parse(" ".join(plain.split()), mode="eval").body, constants)
-    except (SyntaxError, KeyError, ValueError, ArithmeticError, RecursionError):
+    except SyntaxError, KeyError, ValueError, ArithmeticError, RecursionError:
         return None
 
 

@@ -87,7 +87,7 @@ def _preprocess(files: list[Path], macros: Mapping[str, int]) -> dict[str, str]:
         try:  # An error, as in a condition on a library's macro, leaves the rest of the output intact.
             command = [*find_compiler().command, *flags, "whole sketch.c"]
             output = subprocess.run(command, cwd=folder, capture_output=True, timeout=_TIMEOUT_S, check=False).stdout
-        except (BuildError, OSError, subprocess.SubprocessError):
+        except BuildError, OSError, subprocess.SubprocessError:
             output = b""
     parts = split_by_file(output.decode("utf-8", "replace").replace("\r", ""))
     codes = {Path(name).name: code for name, code in parts.items() if Path(name).name in texts}

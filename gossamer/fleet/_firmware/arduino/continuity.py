@@ -84,7 +84,7 @@ def _array_in(file: Path) -> bytes:
     try:
         found = re.search(r"const uint8_t \w+\[\] = \{([\d,\s]+)\}", file.read_text("utf-8"))
         return bytes(map(int, found[1].split(","))) if found else b""
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""
 
 

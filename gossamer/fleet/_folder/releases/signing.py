@@ -63,7 +63,7 @@ class OwnerKey:
         except OSError as error:
             mend = f"restore it, or {_NEW_KEY}"
             raise RunError(f"the owner's key cannot be read: {error.strerror}", str(path), mend) from error
-        except (ValueError, TypeError, UnsupportedAlgorithm):
+        except ValueError, TypeError, UnsupportedAlgorithm:
             key = None
         if not isinstance(key, ec.EllipticCurvePrivateKey) or not isinstance(key.curve, ec.SECP256R1):
             mend = f"restore it, or delete it, {_NEW_KEY}"

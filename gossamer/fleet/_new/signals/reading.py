@@ -10,7 +10,7 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 
@@ -40,7 +40,6 @@ from gossamer.models.files import (
     too_large,
 )
 
-_T = TypeVar("_T")
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
 _START_BYTES: Final = 1 << 21  # So much of all files together shows what they are.
 _START_BYTES_MIN: Final = 1 << 16
@@ -120,7 +119,7 @@ def _open(path: Path, most_bytes: int | None) -> Signals | Columns:
     return Signals([Recording(readings, rate_hz=1000 / interval_ms)], channels, "an export of Edge Impulse", True)
 
 
-def _each(files: Sequence[Path], read: Callable[[Path], _T], total: int, notes: list[str]) -> dict[Path, _T]:
+def _each[T](files: Sequence[Path], read: Callable[[Path], T], total: int, notes: list[str]) -> dict[Path, T]:
     """Read the files that remain of `total`. A tenth of those may be left out, with a note. Raises RunError."""
     found = {}
     for count, file in enumerate(files, total - len(files) + 1):

@@ -13,7 +13,7 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from itertools import pairwise
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -48,11 +48,10 @@ _UNREAD: Final = {  # what phones record, and the format to convert it to
     Sense.PICTURES: ((".avif", ".dng"), "JPEG"),
     Sense.READINGS: ((*WORKBOOKS, ".cbor"), "CSV"),
 }
-_T = TypeVar("_T")
 _Marks = Sequence[tuple[int, int, str]]  # first reading, end, and label
 
 
-def spread(items: Sequence[_T], most: int) -> list[_T]:
+def spread[T](items: Sequence[T], most: int) -> list[T]:
     """Return at most so many items, evenly spread and in order."""
     count = min(len(items), most)
     return [items[turn * len(items) // count] for turn in range(count)]

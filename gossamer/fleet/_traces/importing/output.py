@@ -35,7 +35,7 @@ def check_output(folder: Path) -> None:
         raise RunError("is a file", str(folder), fix)
     try:
         written = dict(json.loads((folder / MANIFEST).read_bytes()))
-    except (FileNotFoundError, ValueError, TypeError):
+    except FileNotFoundError, ValueError, TypeError:
         written = {}
     for path in files_below(folder.resolve()):
         name = path.relative_to(folder.resolve()).as_posix()

@@ -7,7 +7,7 @@ import wave
 from collections.abc import Sequence
 from itertools import zip_longest
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TextIO
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,9 +22,6 @@ from gossamer.fleet._traces.lessons import SAID_MS, SETTLE_MS
 from gossamer.fleet._traces.pictures import COLUMNS, INDEX, write_picture
 from gossamer.fleet._traces.sounds import TOLD, TRUTH
 from gossamer.fleet._traces.tracks import Span, format_track
-
-if TYPE_CHECKING:
-    from _csv import Writer
 
 _SPARE_S: Final = 0.25  # on each side of a sound, beyond half a window
 _FILLER_BELOW: Final = 56  # the noise around a clip is at least 35 dB below it
@@ -94,11 +91,6 @@ def quiet_noise(samples: NDArray[np.int16], count: int, rate_hz: int, draw: np.r
     return np.asarray(noise.clip(-32768, 32767), np.int16)
 
 
-def _csv_writer(file: TextIO, placed: Sequence[tuple[int, Example, bool]]) -> Writer:
-    has_return = any("\r" in (example.name or "") for _, example, _ in placed)  # Python 3.11 would not quote it
-    return csv.writer(file, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC if has_return else csv.QUOTE_MINIMAL)
-
-
 class _Pictures(_Writer):
     def length(self, example: Example, is_taught: bool) -> int:
         return max(20, -(-1000 // self.target.rate_hz))
@@ -106,7 +98,7 @@ class _Pictures(_Writer):
     def write(self, path: Path, placed: Sequence[tuple[int, Example, bool]]) -> None:
         path.mkdir()
         with (path / INDEX).open("w", encoding="utf-8", newline="") as file:
-            index = _csv_writer(file, placed)
+            index = csv.writer(file, lineterminator="\n")
             index.writerow(COLUMNS)
             for number, (ms, example, is_taught) in enumerate(placed):
                 write_picture(path / f"{number:04}.png", example.values[0].astype(np.uint8))
@@ -150,7 +142,7 @@ class _Readings(_Writer):
         blank = [""] * channels
         with Path(f"{path}.csv").open("w", encoding="utf-8", newline="") as file:
             file.write(IMPORTED)
-            table = _csv_writer(file, placed)
+            table = csv.writer(file, lineterminator="\n")
             table.writerow(
                 ("ms", *("xyz" if channels == 3 else (f"c{at}" for at in range(channels))), "label", "truth")
             )

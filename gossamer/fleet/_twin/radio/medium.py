@@ -21,18 +21,16 @@ from __future__ import annotations
 import random
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 _SLOTS: Final = 32
 # A board between two busy rooms hardly ever finds both turns over, but a real one sends between their signals. So its
 # neighbours let it go first once it has waited this long.
 _PATIENCE_US: Final = 30_000
 
-Packet = TypeVar("Packet")
-
 
 @dataclass(slots=True, eq=False)
-class Turn(Generic[Packet]):
+class Turn[Packet]:
     """One attempt to send a packet."""
 
     packet: Packet
@@ -56,7 +54,7 @@ def audiences_of(boards: int, unheard: Iterable[tuple[int, int]]) -> tuple[int, 
     return tuple(audiences)
 
 
-class Medium(Generic[Packet]):
+class Medium[Packet]:
     """The turns that are under way, and those that wait for the channel.
 
     A packet only contends from a random moment within `spread_us` after its frame was sent.
