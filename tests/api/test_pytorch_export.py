@@ -144,7 +144,7 @@ def counting() -> Any:
     [
         (nn.Linear(3, 2), None, "needs an example of its input"),
         (nn.Linear(3, 2), (1, 3), "needs an example of its input"),
-        (nn.Linear(3, 2), np.zeros((1, 4)), r"fails on \[1, 4\] of float32: mat1 and mat2"),
+        (nn.Linear(3, 2), np.zeros((1, 4)), r"fails on \[1, 4\] of float32: addmm: mat1 and mat2"),
         (counting(), torch.zeros(1), "changes the buffer count"),
         ("model.tflite", "folder", "applies only to a PyTorch module"),
         pytest.param(

@@ -104,7 +104,7 @@ def test_values_that_do_not_fit_a_declared_array_replace_it(engine, tmp_path):
     counts, log = kept(int, 1, 2), kept(f32, 0.0, 2)
 
     def merge(self):
-        self.counts, self.log = self.counts / 2, np.append(self.log, 1)
+        self.counts, self.log = self.counts / 2, np.append(self.log, [1])
         self.w[:2] = self.counts[0], len(self.log)
     """
     assert simulate(draft(tmp_path, body), tmp_path / "run", engine).weights(0)[:2].tolist() == [1 / 16, 6]
