@@ -30,6 +30,7 @@ FOLDED = {"SHAPE", "STRIDED_SLICE", "PACK"}
 # Where LiteRT's reference kernels mean something else: they pad with the zero point, rescale, sum otherwise, have
 # tables of another precision, no state of int8, and more tensors.
 OTHERS_DIFFER = {"SPACE_TO_BATCH_ND", "RELU6", "SUM", "LOGISTIC", "TANH", "SVDF", "UNIDIRECTIONAL_SEQUENCE_LSTM"}
+OTHERS_DIFFER |= {"FULLY_CONNECTED"}  # LiteRT rounds otherwise; test_tf_corpus.py bounds the difference.
 
 
 def kinds_to_draw() -> frozenset[str]:

@@ -50,7 +50,9 @@ REFUSALS = {
 }
 UNRUN_KINDS = {"TILE"}  # that tflite-micro does not know
 # Of these LiteRT has newer versions, other roundings or other padding than tflite-micro.
-OTHERWISE_IN_LITERT = {"DEPTH_TO_SPACE", "RELU6", "SPACE_TO_BATCH_ND", "SUM", "UNIDIRECTIONAL_SEQUENCE_LSTM"}
+OTHERWISE_IN_LITERT = {
+    "DEPTH_TO_SPACE", "FULLY_CONNECTED", "RELU6", "SPACE_TO_BATCH_ND", "SUM", "UNIDIRECTIONAL_SEQUENCE_LSTM",
+}  # fmt: skip
 EXPECTED_KINDS = {
     "ABS", "ADD", "ARG_MAX", "AVERAGE_POOL_2D", "BATCH_TO_SPACE_ND", "CONCATENATION", "CONV_2D", "DEPTHWISE_CONV_2D",
     "DEPTH_TO_SPACE", "DEQUANTIZE", "FULLY_CONNECTED", "HARD_SWISH", "LEAKY_RELU", "LOGISTIC", "MAXIMUM",
@@ -183,6 +185,19 @@ def test_litert_has_the_same_opinion(capsys: pytest.CaptureFixture[str]) -> None
     assert parted == []
     with capsys.disabled():
         print(f"\n[{len(chosen)} of them equal to LiteRT's reference kernels too]", end=" ")
+
+
+def test_a_dense_layer_is_within_one_step_of_litert() -> None:
+    """The two round the scaled sum differently."""
+    pytest.importorskip("ai_edge_litert")
+    steps = [
+        np.abs(ours.astype(np.int64) - theirs).max()
+        for name in compared()
+        if [operator.kind for operator in parse_model(corpus()[name], name).operators] == ["FULLY_CONNECTED"]
+        for (ours,), (theirs,) in zip(compared()[name].ours, litert_of(name), strict=True)
+        if ours.dtype == np.int8
+    ]
+    assert steps and max(steps) <= 1
 
 
 def kinds_of(name: str) -> set[str]:
