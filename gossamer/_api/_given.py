@@ -22,6 +22,7 @@ from gossamer._api._given_scaling import scaling_of_model
 from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
 from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
+from gossamer._api._stored_arrays import as_stored
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer._util.given_form import FORM_FILE, GivenForm
@@ -130,6 +131,9 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
             request = replace(request, untold=inherited_warnings(loaded))
         files.name_outputs(made, options)
         request = replace(request, warnings=tuple(files.warnings))
+        if request.resume and ARRAYS_FILE in files.others:
+            files.others[ARRAYS_FILE] = as_stored(files.others[ARRAYS_FILE], [folder / GIVEN / ARRAYS_FILE])
+            files.write(made)
         all_files = dict(files.others)
         is_withheld = loaded.train.is_private and files.others.pop(ARRAYS_FILE, None) is not None
         if request.resume and is_run(folder):

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from gossamer._api._given import Files, as_files, from_here, plain_options
 from gossamer._api._private_arrays import ARRAYS_FILE
+from gossamer._api._stored_arrays import as_stored
 from gossamer._study._outputs import check_outputs
 from gossamer._util.files import write_changed
 from gossamer.errors import ExperimentError, Problem, RunError
@@ -130,6 +131,9 @@ class _Writer:
     def _experiment(self, draft: _Draft) -> Path:
         if not draft.contents:
             return draft.path
+        if ARRAYS_FILE in draft.contents:
+            stored = sorted(self.folder.glob(f"*/{ARRAYS_FILE}"))
+            draft.contents[ARRAYS_FILE] = as_stored(draft.contents[ARRAYS_FILE], stored)
         folder = self.folder / f"{draft.path.parent.name}-{_hash(draft.contents)}"
         left_out = (ARRAYS_FILE,) if self.is_private else ()
         write_changed(folder, {name: content for name, content in draft.contents.items() if name not in left_out})
