@@ -248,3 +248,30 @@ def test_a_notebooks_class_takes_along_what_it_names(tmp_path):
     random = np.random.default_rng(7)
     draws = [random.integers(1000) for _ in range(13)]
     assert str([26.0, 2.0, 3.0, 5.0, float(draws[-1])]) in said
+
+
+ALIASES = """
+from pathlib import Path
+from gossamer.rules import Array, Rules, f32
+from tests.rules.small_runs import simulate
+
+type Vector = Array[f32]
+type Tree[T] = T | list[Tree[T]]
+
+class Mine(Rules):
+    def total(self, tree: Tree[Vector]) -> float:
+        return sum(map(self.total, tree)) if isinstance(tree, list) else float(tree.size)
+
+    def merge(self):
+        self.w[0] = self.total([self.w[:2], [self.w[:3]]])
+
+print(simulate(Mine, Path("run"), "numpy").weights(0)[0])
+"""
+
+
+def test_a_scripts_class_takes_along_its_type_aliases(tmp_path):
+    (tmp_path / "script.py").write_text(ALIASES)
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    said = subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, env=environment, text=True)
+    stored = (tmp_path / "run/given/Mine.py").read_text()
+    assert said.split()[-1] == "5.0" and "type Tree[T] = T | list[Tree[T]]" in stored and "pickle" not in stored

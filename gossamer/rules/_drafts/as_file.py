@@ -11,18 +11,20 @@ import pickle
 import symtable
 import sys
 import textwrap
+from annotationlib import Format, call_evaluate_function
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from operator import attrgetter
 from types import FunctionType, ModuleType
-from typing import Any
+from typing import Any, TypeAliasType
 
 from gossamer.rules._as_file import _joined, _literal, _members
 from gossamer.rules._drafts.live import note_written
 from gossamer.rules._drafts.usage import functions_of, is_authors
 from gossamer.rules._reading.values import is_constant
 from gossamer.rules.author import Rules
+from gossamer.rules.declare import Array
 from gossamer.rules.errors import RulesError, RulesProblem
 
 
@@ -113,6 +115,9 @@ class _Writer:
             self.parts.append(f"{name} = {expression}")
 
     def _expression(self, name: str, value: Any, scope: Mapping[str, Any]) -> str:
+        if value is Array:  # A pickle would name a private module of numpy, which may move.
+            self.imports["import gossamer.rules"] = None
+            return "gossamer.rules.Array"
         module, own_name = getattr(value, "__module__", None), getattr(value, "__qualname__", "")
         if module not in (self._cls.__module__, "__main__") and _found(module, own_name) is value:
             if "." not in own_name and name.isidentifier():
@@ -122,6 +127,8 @@ class _Writer:
             return f"{module}.{own_name}"
         if isinstance(value, FunctionType) and value.__name__ == "<lambda>":
             return self._lambda(value, scope)
+        if isinstance(value, TypeAliasType):
+            return self._alias(value, scope)
         if isinstance(inner := inspect.unwrap(value) if callable(value) else value, type | FunctionType):
             self.define(inner, scope)
             return inner.__name__
@@ -139,6 +146,19 @@ class _Writer:
             members = self._expression("", vars(value), scope)
             return f"(lambda made: vars(made).update({members}) or made)(object.__new__({kind}))"
         return self._pickled(name, value)
+
+    def _alias(self, alias: TypeAliasType, scope: Mapping[str, Any]) -> str:
+        """Add the `type` statement of an alias, with what it names."""
+        if alias not in self._defined:
+            self._defined.append(alias)
+            self._named.add(alias.__name__)
+            parameters = ", ".join(one.__name__ for one in alias.__type_params__)
+            value = call_evaluate_function(alias.evaluate_value, Format.STRING)
+            text = f"type {alias.__name__}{f'[{parameters}]' if parameters else ''} = {value}"
+            for name in sorted(_free_names(text) & scope.keys()):
+                self._name(name, scope[name], scope)
+            self.parts.append(text)
+        return alias.__name__
 
     def _lambda(self, function: FunctionType, scope: Mapping[str, Any]) -> str:
         code = function.__code__

@@ -73,7 +73,7 @@ def keyword(n: ast.AST) -> str:
     names: dict[type[ast.AST], str] = {
         ast.FunctionDef: "def", ast.ClassDef: "class", ast.AsyncFunctionDef: "async", ast.ImportFrom: "import",
         ast.Try: "try", ast.With: "with", ast.Delete: "del", ast.NotIn: "not in", ast.IsNot: "is not",
-        ast.AnnAssign: "declaration without a value",
+        ast.AnnAssign: "declaration without a value", ast.TypeAlias: "type",
     }  # fmt: skip
     return names.get(type(n), type(n).__name__.lower())
 
@@ -82,7 +82,7 @@ def kind_of(n: ast.AST) -> str:
     names: dict[type[ast.AST], str] = {
         ast.Constant: "texts", ast.JoinedStr: "texts", ast.Dict: "dicts", ast.DictComp: "dicts", ast.Set: "sets",
         ast.SetComp: "sets", ast.Lambda: "lambdas", ast.NamedExpr: "assignments within expressions",
-        ast.UnaryOp: "unary plus", ast.Starred: "unpacking with *",
+        ast.UnaryOp: "unary plus", ast.Starred: "unpacking with *", ast.TemplateStr: "texts",
     }  # fmt: skip
     if isinstance(n, ast.Constant) and not isinstance(n.value, str | bytes):
         return f"`{text_of(n)}`"

@@ -52,7 +52,10 @@ class _Head:
         if isinstance(n, ast.Call) and self._reader.meaning(n.func) is range and 0 < len(n.args) < 4 and not n.keywords:
             return self._number(n)
         if isinstance(n, ast.Call) and (called := self._reader.meaning(n.func)) in (range, enumerate, zip, reversed):
-            if n.keywords or not ((called is zip and n.args) or (called is enumerate and len(n.args) == 1)):
+            if n.keywords:
+                typer.wrong(n.keywords[0], "is a keyword argument, which a loop cannot take", "leave it out")
+                return None
+            if not ((called is zip and n.args) or (called is enumerate and len(n.args) == 1)):
                 typer.wrong(n, "a loop cannot run over this", _FIX)
                 return None
             found = [self.item(argument) for argument in n.args]
