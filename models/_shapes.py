@@ -31,7 +31,8 @@ def shapes() -> Dataset:
     radius = _RADIUS_MIN + _below(6, _RADIUS_MAX - _RADIUS_MIN + 1, each)
     label, brightness, drawn = _below(7, len(_NAMES), each), 60 + _below(8, 60, each), _below(9, 4, each) > 0
     for one in range(_TRIES):
-        apart = np.maximum(np.abs(row[:one] - row[one]), np.abs(column[:one] - column[one]))
+        in_rows, in_columns = np.abs(row[:one] - row[one]), np.abs(column[:one] - column[one])
+        apart = np.maximum(in_rows, in_columns)
         drawn[one] &= ~(drawn[:one] & (apart <= radius[:one] + radius[one] + 1)).any(axis=0)  # they would touch
         own = [values[one, drawn[one], None, None] for values in (row, column, radius, label, brightness)]
         pixels[drawn[one]] += own[4] * _covered(np.abs(y[:, :1] - own[0]), np.abs(x[:1] - own[1]), own[2], own[3])

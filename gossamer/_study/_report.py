@@ -293,7 +293,9 @@ def _series(
     nodes = np.concatenate([of_seed[keep] for of_seed in scores], axis=1)
     low, high = np.nanpercentile(nodes, [10, 90], axis=1) if len(keep) else (mean, mean)
     places = keep if x is None else x[keep]
-    bands = np.array([np.minimum(low, mean - half), np.maximum(high, mean + half), mean - half, mean + half])
+    below, above = mean - half, mean + half
+    lowest, highest = np.minimum(low, below), np.maximum(high, above)
+    bands = np.array([lowest, highest, below, above])
     return Series(name, number % COLORS, places, mean, *(bands if math.isinf(top) else bands.clip(0, top)))
 
 

@@ -236,7 +236,9 @@ class _Checker:
 
     def _medians(self, gaps: F64) -> F64:
         """Return the median gap of each tensor and node, [tensors, N]."""
-        return np.array([np.median(gaps[place], axis=0) for _, place in self._tensors])
+        by_tensor = (gaps[place] for _, place in self._tensors)
+        medians = [np.median(own, axis=0) for own in by_tensor]
+        return np.array(medians)
 
 
 def _gaps(weights: F32, reference: F32) -> F64:

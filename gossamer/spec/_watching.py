@@ -190,7 +190,8 @@ class Watch:
 
 def _three_greatest(rises: _I64) -> _I64:
     """Return the sum of each sample's three greatest rises [samples, channels, bands]."""
-    return np.asarray(np.add.reduce(np.sort(rises.reshape(len(rises), -1))[:, -3:], axis=1))
+    greatest = np.sort(rises.reshape(len(rises), -1))[:, -3:]
+    return np.asarray(np.add.reduce(greatest, axis=1))
 
 
 def _exceeds(levels: _I64, bands: _I64, margin: int) -> bool:

@@ -265,7 +265,9 @@ def _geometric(nodes: int, draws: Draws, radius: float) -> Links:
     for place, a in enumerate(by_x.tolist()):
         other = by_x[place + 1 : last[place]]
         dx, dy = x[other] - x[a], y[other] - y[a]
-        near.append(np.stack(np.broadcast_arrays(a, other[dx * dx + dy * dy <= reach * reach]), axis=1))
+        reached = other[dx * dx + dy * dy <= reach * reach]
+        ends = np.broadcast_arrays(a, reached)
+        near.append(np.stack(ends, axis=1))
     return _links(*np.concatenate(near).T)
 
 

@@ -125,9 +125,12 @@ def _cut(units: Units, ranked: I64, head: I64, first: int, segments: int) -> I64
     before = np.cumsum(sizes, axis=0) - sizes
     leading = np.arange(len(ranked))[:, None] < head
     in_head = np.where(leading, sizes, 0).sum(axis=0)
-    behind = np.maximum(before - in_head, 0) * segments // np.maximum(units.model.parameters - in_head, 1)
+    past_head: I64 = np.maximum(before - in_head, 0)
+    in_tail: I64 = np.maximum(units.model.parameters - in_head, 1)
+    behind: I64 = past_head * segments // in_tail
+    numbers: I64 = first + np.minimum(segments - 1, behind)
     result = np.empty_like(ranked)
-    np.put_along_axis(result, ranked, np.where(leading, 0, first + np.minimum(segments - 1, behind)), axis=0)
+    np.put_along_axis(result, ranked, np.where(leading, 0, numbers), axis=0)
     return result
 
 

@@ -130,7 +130,8 @@ class Clock:
         spent = self._joules(duration_s, awake_s, computing_s, flash_s, sending_s, airtime_s)
         # A row includes the pause before its round. Currents and lives also count the one that would follow the last.
         pause_s = np.zeros(at_s.shape)
-        pause_s[-1] = np.where(at_s[-1] > 0, np.maximum((self._experiment.time.round_every_s or 0) - busy_s[-1], 0), 0)
+        left_s = (self._experiment.time.round_every_s or 0) - busy_s[-1]
+        pause_s[-1] = np.where(at_s[-1] > 0, np.maximum(left_s, 0), 0)
         awake_share = awake_s.sum(axis=0) / np.maximum(duration_s.sum(axis=0), 1e-6)
         pause_joules = self.waiting_joules(pause_s, awake_share * pause_s)
         joules = {cause: spent[cause] + pause_joules[cause] for cause in spent}
@@ -183,5 +184,6 @@ class Clock:
         factors = np.ones((len(numbers), len(self._cycle_s)))
         for slow in self._slowdowns:
             during, nodes = (slow.first <= numbers) & (numbers < slow.end), list(slow.nodes)
-            factors[:, nodes] = np.maximum(factors[:, nodes], during * slow.factor)
+            so_far, own = factors[:, nodes], during * slow.factor
+            factors[:, nodes] = np.maximum(so_far, own)
         return factors

@@ -171,7 +171,9 @@ def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost 
         waiting = affordable_joules(_until_the_end(experiment, clock, counts.at_s), capacity_j - spent_j[-1])
         by_cause = {cause: own_j + waiting.get(cause, 0) for cause, own_j in by_cause.items()}
         overdrawn_s = [float(ended_s[last - 1, node]) for node, last in empty.items() if went_on and last < len(each_j)]
-        final_j = np.minimum(spent_j[-1] + sum(waiting.values()), np.maximum(capacity_j, spent_j[-1]))
+        wanted_j: F64 = spent_j[-1] + sum(waiting.values())
+        most_j: F64 = np.maximum(capacity_j, spent_j[-1])
+        final_j = np.minimum(wanted_j, most_j)
         accounts = Accounts(ended_s, spent_j, final_j, min(overdrawn_s, default=math.inf))
         spent_j = accounts.joules_at(elapsed_s)
     slowed = clock.slowed(np.arange(len(each_j))[:, None]) > 1

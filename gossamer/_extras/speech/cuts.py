@@ -71,7 +71,9 @@ def list_cuts(
 def _barred(said: Sequence[tuple[str, tuple[int, ...]]], frames: I64, without: Collection[str]) -> NDArray[np.bool_]:
     sounds = {units for word, units in said if word in without}
     is_named = np.array([word.partition("'")[0] in without for word, _ in said], bool)
-    return np.asarray(is_named | (np.array([units in sounds for _, units in said], bool) & (frames > _UNSTRESSED)))
+    sounds_alike = np.array([units in sounds for _, units in said], bool)
+    is_barred: NDArray[np.bool_] = is_named | (sounds_alike & (frames > _UNSTRESSED))
+    return is_barred
 
 
 def groups_of(rows: NDArray[np.integer]) -> I64:

@@ -41,7 +41,8 @@ class Spectra:
 
     def powers(self, frames: slice | I64) -> F32:
         """Return the power [..., LINES] in these frames."""
-        return np.left_shift(self.packed[frames], 16, dtype=np.uint32).view(np.float32)
+        packed = self.packed[frames]
+        return np.left_shift(packed, 16, dtype=np.uint32).view(np.float32)
 
 
 def power_spectra(samples: NDArray[np.int16]) -> F32:

@@ -176,7 +176,9 @@ def _played(name: str, rows: Rows, ticks: _I64, front: FrontSection, where: str)
         labels["ms"] -= 1
         labels["is_read"], labels["readings"], labels["truth"] = False, 0, NOBODY
         reach_ms = np.zeros(shown.shape, np.uint32)
-        reach_ms[:, -1] = np.minimum(labels["ms"] - shown["ms"][:, 0], math.ceil(1000 * front.step / rate_hz))
+        shown_ms = labels["ms"] - shown["ms"][:, 0]
+        step_ms = math.ceil(1000 * front.step / rate_hz)
+        reach_ms[:, -1] = np.minimum(shown_ms, step_ms)
         is_kept = np.ones(shown.shape, np.bool_)
         is_kept[:, -1] = own["is_read"] & (own["said"] != NOBODY)
         played.add(shown[is_kept])

@@ -14,8 +14,10 @@ def hold_readings(rows: Rows, rate_hz: int, tail_ms: int) -> Rows:
     A row without a reading begins a gap, unless it is there for a label or a pin.
     """
     others = happenings(rows, slice(0, len(rows)))
-    is_other = (rows["said"] != NOBODY) | (rows["pins"] != np.concatenate([[np.uint64(RELEASED)], rows["pins"][:-1]]))
-    reading_at = np.maximum.accumulate(np.where(rows["is_read"] | ~is_other, np.arange(len(rows)), 0))
+    pins = rows["pins"]
+    is_other = (rows["said"] != NOBODY) | (pins != np.concatenate([[np.uint64(RELEASED)], pins[:-1]]))
+    reading_at = np.where(rows["is_read"] | ~is_other, np.arange(len(rows)), 0)
+    reading_at = np.maximum.accumulate(reading_at)
     times_ms, spool = rows["ms"].astype(np.int64), Spool(rows.dtype)
     ticks = min(int(times_ms[-1]) + tail_ms, MS_MAX) * rate_hz // 1000 + 1
     for first in range(0, ticks, SPAN_ROWS):

@@ -51,12 +51,14 @@ def measure_rate(rows: Rows, times_ms: F64) -> Rate | None:
         steps = np.diff(read_ms)
         if not usual and (steps > 0).any():
             # Readings that arrive in bunches are very close; what counts is the interval between the bunches.
-            usual = float(np.median(steps[steps > np.quantile(steps, 0.9) / 100]))
+            between = steps[steps > np.quantile(steps, 0.9) / 100]
+            usual = float(np.median(between))
         # Times in whole milliseconds make the intervals of a fast sensor differ by one.
         steady = max(1.6 * usual, usual + 1 if usual >= 1 else 0)
         own = steps[steps <= 4 * usual]
         count, total_ms = count + len(own), total_ms + float(own.sum())
-        failed += int((np.rint(own[own > steady] / usual) - 1).sum())
+        long_steps = own[own > steady] / usual
+        failed += int((np.rint(long_steps) - 1).sum())
         bunched += int((own <= usual / 4).sum())
         runs = np.median(steps[: len(steps) // _RUN * _RUN].reshape(-1, _RUN), axis=1)
         if other is None and (odd := (runs > steady) | ((runs > 0) & (runs < usual / 1.6))).any():
@@ -85,7 +87,9 @@ def resample(rows: Rows, times_ms: F64, from_hz: float, rate_hz: int) -> Rows:
             high = math.floor((read_ms[-1] + _NEAR_MS) * rate_hz / 1000) + 1
             ticks = np.arange(low, high if end is None else min(high, end))
             if len(ticks) and len(read_ms) > 1:
-                piece = near[np.searchsorted(near_ms, ticks * 1000 / rate_hz + 2 * _NEAR_MS, "right") - 1]
+                latest_ms = ticks * 1000 / rate_hz + 2 * _NEAR_MS
+                newest = np.searchsorted(near_ms, latest_ms, "right") - 1
+                piece = near[newest]
                 piece["ms"], piece["said"], piece["is_read"] = ticks * 1000 // rate_hz, NOBODY, True
                 piece["readings"] = _filtered(read_ms, readings, ticks, from_hz, rate_hz)
                 pieces.insert(-1, piece)
@@ -101,8 +105,10 @@ def resample(rows: Rows, times_ms: F64, from_hz: float, rate_hz: int) -> Rows:
 def happenings(rows: Rows, span: slice) -> Rows:
     """Return the rows of a span that have a label or change a pin, without their readings."""
     own = rows[span]
-    before = np.concatenate([[rows["pins"][span.start - 1] if span.start else np.uint64(RELEASED)], own["pins"][:-1]])
-    found: Rows = own[(own["said"] != NOBODY) | (own["pins"] != before)]
+    at_start = rows["pins"][span.start - 1] if span.start else np.uint64(RELEASED)
+    before = np.concatenate([[at_start], own["pins"][:-1]])
+    happens = (own["said"] != NOBODY) | (own["pins"] != before)
+    found: Rows = own[happens]
     found["is_read"], found["readings"] = False, 0
     return found
 

@@ -111,4 +111,5 @@ def _pauses(readings: NDArray[np.int16], margin: int) -> NDArray[np.bool_]:
     """
     heard = np.concatenate([[0], np.cumsum(readings.any(axis=1))])
     rows = np.arange(len(readings))
-    return np.asarray(heard[np.minimum(rows + margin + 1, len(rows))] == heard[np.maximum(rows - margin, 0)])
+    first, end = np.maximum(rows - margin, 0), np.minimum(rows + margin + 1, len(rows))
+    return np.asarray(heard[end] == heard[first])

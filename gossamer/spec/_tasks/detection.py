@@ -110,10 +110,12 @@ def _first_cells(grid: Array) -> I64:
     shifts = [(slice(y, y + rows), slice(x, x + columns)) for y in range(3) for x in range(3)]
     around = np.pad(grid, border)
     touching = [(around[shift] == grid) & (grid > 0) for shift in shifts]
-    first = np.broadcast_to(np.arange(rows * columns).reshape(rows, columns, 1), grid.shape)
+    first: I64 = np.broadcast_to(np.arange(rows * columns).reshape(rows, columns, 1), grid.shape)
     while True:
         before, padded = first, np.pad(first, border)
         for shift, touches in zip(shifts, touching, strict=True):
-            first = np.where(touches, np.minimum(first, padded[shift]), first)
+            neighbours: I64 = padded[shift]
+            least: I64 = np.minimum(first, neighbours)
+            first = np.where(touches, least, first)
         if np.array_equal(first, before):
             return first

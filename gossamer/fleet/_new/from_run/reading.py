@@ -114,7 +114,8 @@ def read_samples(run: Recorded) -> RunSamples:
         targets, y = y[:, 0].astype(np.float32), np.zeros(len(y), np.uint8)
     shards = [shard for shard in shards if len(shard)]
     if len(shards) == 1:
-        by_class = shards[0][np.argsort(y[shards[0]], kind="stable")]
+        order = np.argsort(y[shards[0]], kind="stable")
+        by_class = shards[0][order]
         shards = [np.sort(by_class[board::_BOARDS]) for board in range(min(_BOARDS, len(by_class)))]
         notes.append(f"the training samples are dealt evenly to {counted(len(shards), 'board')}")
     elif len(shards) > TALLY_TEACHERS_MAX:

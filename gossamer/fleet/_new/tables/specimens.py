@@ -135,7 +135,8 @@ def _folds(samples: Samples, ids: NDArray[np.int64], taught: _Places) -> NDArray
     else:
         specimens = specimens[1:-1]
     folds = np.full(ids.max() + 1, -1)
-    folds[[ids[rows[0]] for rows in specimens]] = np.arange(len(specimens)) % _FOLDS
+    chosen = [ids[rows[0]] for rows in specimens]
+    folds[chosen] = np.arange(len(specimens)) % _FOLDS
     return folds[ids]
 
 

@@ -99,7 +99,9 @@ def _powers(batch: NDArray[np.int16], rate_hz: int) -> NDArray[np.float64]:
     frame = frames.shape[1]
     spectra = np.fft.rfft((frames - frames.mean(axis=1, keepdims=True)) * np.hanning(frame).astype(np.float32))
     lowest = min(_LOWEST_HZ * frame // rate_hz, frame // 8)
-    return np.asarray(np.square(np.abs(spectra[:, lowest:]), dtype=np.float64).sum(axis=1) / frame**2)
+    magnitudes = np.abs(spectra[:, lowest:])
+    powers = np.square(magnitudes, dtype=np.float64).sum(axis=1)
+    return np.asarray(powers / frame**2)
 
 
 def _nearby(values: Levels, reach: int) -> Levels:

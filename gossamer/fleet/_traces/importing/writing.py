@@ -121,12 +121,14 @@ class _Readings(_Writer):
         # A table's label cannot name a span, so only the window that a board would choose is played.
         starts = range(first - window // 2, end - window // 2, max(1, step // 4))
         weights = np.hanning(window + 2)[1:-1]
-        at = max(
-            starts,
-            key=lambda at: float(
-                weights @ np.square(values[at : at + window] - values[at : at + window].mean(0)).sum(1)
-            ),
-        )
+
+        def energy(at: int) -> float:
+            own = values[at : at + window]
+            centred = own - own.mean(0)
+            squares = np.square(centred).sum(1)
+            return float(weights @ squares)
+
+        at = max(starts, key=energy)
         return values[at : at + window], range(first - at, end - at)
 
     def length(self, example: Example, is_taught: bool) -> int:

@@ -116,7 +116,9 @@ class Span:
         rows = self._rows(self._deliveries[0].last_ms, self._deliveries[-1].last_ms - _DELAY_MS)
         if not len(rows):
             return None
-        loudest_ms = int(self._trace.ms[rows[self._trace.readings[rows].std(axis=1, dtype=np.float32).argmax()]])
+        spreads = self._trace.readings[rows].std(axis=1, dtype=np.float32)
+        loudest_row = rows[spreads.argmax()]
+        loudest_ms = int(self._trace.ms[loudest_row])
         loudest = self._trace.readings[self._rows(loudest_ms, loudest_ms + 40)].ravel()
         microphone = self._fleet.own.board[0].microphone
         assert microphone is not None
