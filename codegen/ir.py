@@ -75,7 +75,8 @@ class Quantization:
     @property
     def scale(self) -> np.float32:
         """Return the only scale; meaningless if there are several."""
-        return np.float32(self.scales[0])
+        scale: np.float32 = np.float32(self.scales[0])
+        return scale
 
     @property
     def zero_point(self) -> int:

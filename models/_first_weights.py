@@ -107,7 +107,8 @@ def _know_the_task(job: Job, weights: F32) -> bool:
             outputs = inference.outputs(x, weights).astype(np.float64)
             if task.has_classes:
                 outputs -= outputs.mean(axis=1, keepdims=True)
-            products = (outputs - outputs.mean(axis=0)) * (targets - targets.mean(axis=0))
+            centred_outputs, centred_targets = outputs - outputs.mean(axis=0), targets - targets.mean(axis=0)
+            products = centred_outputs * centred_targets
             correlations = products.mean(axis=0) / (outputs.std(axis=0) * targets.std(axis=0))
         if (defined := correlations[np.isfinite(correlations)]).size and defined.mean() > _CORRELATION_TRAINED:
             return True

@@ -135,7 +135,8 @@ def _between(rows: NDArray[np.float64], left: NDArray[np.int64], part: NDArray[n
     """Interpolate each row between its points `left` and the next ones."""
     right = np.minimum(left + 1, rows.shape[1] - 1)
     a, b = np.take_along_axis(rows, left, axis=1), np.take_along_axis(rows, right, axis=1)
-    return a + (b - a) * part
+    between: NDArray[np.float64] = a + (b - a) * part
+    return between
 
 
 def _smoothed(noise: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -72,7 +72,8 @@ def split_common(seed: int, y: NDArray[Any], samples: Indices, count: int) -> tu
         return samples[:0], samples
     order = _shuffled(seed, _Purpose.COMMON, 0, samples)
     by_class = order[np.argsort(y[order], kind="stable")]
-    common = by_class[(2 * np.arange(count) + 1) * len(samples) // (2 * count)]
+    middles = (2 * np.arange(count) + 1) * len(samples) // (2 * count)
+    common = by_class[middles]
     return common, samples[~np.isin(samples, common)]
 
 

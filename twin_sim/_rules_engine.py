@@ -87,7 +87,8 @@ class NodeEngine:
             samples.n_val[who],
         )
         self._success = np.float32(nn.success(self.network.model, found, samples.n_val[who])[0])
-        return np.float32(found.loss[0])
+        loss: np.float32 = np.float32(found.loss[0])
+        return loss
 
     def validated_success(self) -> np.float32:
         """Return the success of the weights that were validated last."""

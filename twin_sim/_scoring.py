@@ -20,7 +20,7 @@ def score_after_training(
     if definition.source is ScoreSource.SAMPLES:
         for gradient in sample_gradients(network, w, x, targets):
             total = total + definition.term.of(gradient, w)
-        score = total / np.float32(samples)
+        score: F32 = total / np.float32(samples)
     else:
         for batch, first in enumerate(range(0, samples, settings.batch)):
             some = slice(first, first + settings.batch)

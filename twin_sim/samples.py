@@ -43,7 +43,9 @@ class Samples:
         training = self.training.copy()
         for node in np.flatnonzero(counts < self.n_train):
             own = self.training[: self.n_train[node], node]
-            training[: counts[node], node] = own[own < np.sort(own)[counts[node]]]
+            count = counts[node]
+            first_dropped = np.sort(own)[count]
+            training[:count, node] = own[own < first_dropped]
         return replace(self, training=training, n_train=counts, n_val=np.where(counts > 0, self.n_val, 0))
 
     def take(self, columns: I64) -> tuple[F32, Array]:
@@ -60,7 +62,8 @@ def to_float(job: Job, x: np.ndarray) -> F32:
     if job.config["feature_type"] == FeatureType.F32:
         return np.ascontiguousarray(x.T, np.float32)
     scale, offset = np.float32(job.config["feature_scale"]), np.float32(job.config["feature_offset"])
-    return np.ascontiguousarray(x.T).astype(np.float32) * scale + offset
+    scaled: F32 = np.ascontiguousarray(x.T).astype(np.float32) * scale + offset
+    return scaled
 
 
 def _lengths(rows: list[I64]) -> I64:

@@ -119,7 +119,8 @@ def _reals(values: str) -> NDArray[np.float64]:
     if ends := re.fullmatch(rf"({_NUMBER})\.\.({_NUMBER})", values):
         black, white = map(float, ends.groups())
         if black != white:
-            return black + levels * (white - black)
+            reals: NDArray[np.float64] = black + levels * (white - black)
+            return reals
     elif parts := re.fullmatch(rf"({_NUMBERS})/({_NUMBERS})", _IMAGENET if values == "imagenet" else values):
         mean, deviation = (np.array(part.split(","), np.float64).reshape(-1, 1) for part in parts.groups())
         if max(mean.max(), deviation.max()) > _FRACTION_MOST:

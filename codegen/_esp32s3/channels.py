@@ -151,7 +151,8 @@ def _layer_bounds(operator: Operator, inputs: Bounds) -> Bounds:
     source, weights = operator.input(0), _weights(operator)
     ends = inputs - source.zero_point
     if _is_padded(operator):  # padding adds nothing to a sum
-        ends = np.array([np.minimum(ends[0], 0), np.maximum(ends[1], 0)])
+        low, high = np.minimum(ends[0], 0), np.maximum(ends[1], 0)
+        ends = np.array([low, high])
     sums = np.array([weights.bias, weights.bias])
     for part, paired in ((weights.values.clip(0, None), ends), (weights.values.clip(None, 0), ends[::-1])):
         if operator.kind == "DEPTHWISE_CONV_2D":

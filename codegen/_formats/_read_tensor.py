@@ -112,7 +112,7 @@ def _constant(raw: NDArray[np.uint8], tensor: Tensor, stored: np.dtype[Any], vec
         )
     if tensor.bits == 4:
         vectors.spend(tensor.size)
-        values = _unpack_nibbles(raw, tensor.size)
+        values: NDArray[Any] = _unpack_nibbles(raw, tensor.size)
     elif tensor.dtype is DType.BOOL:
         vectors.spend(tensor.size)
         values = raw != 0

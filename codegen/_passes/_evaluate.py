@@ -159,7 +159,7 @@ _MOVES: Final[Mapping[str, Evaluator]] = {
     "EXPAND_DIMS": _reshaped,
     "SLICE": _cut,
     "STRIDED_SLICE": _cut,
-    "TRANSPOSE": lambda operator: np.transpose(_value(operator), _value(operator, 1).reshape(-1)),
+    "TRANSPOSE": lambda operator: np.transpose(_value(operator), _value(operator, 1).reshape(-1).tolist()),
     "CONCATENATION": lambda operator: np.concatenate(_all(operator), _axis(operator)),
     "PACK": lambda operator: np.stack(_all(operator), _axis(operator)),
     "UNPACK": _unpacked,

@@ -115,7 +115,8 @@ def _least_squares(counts: NDArray[np.int64], magnitudes: Reals, values: Reals, 
     """Return the step of each row with which given multiples are nearest to it."""
     squares = (counts * values * values).sum(axis=1)
     fitted = (counts * magnitudes * values).sum(axis=1) / np.maximum(squares, 1)
-    return np.asarray(np.where(squares > 0, fitted, otherwise), np.float64)
+    steps = np.where(squares > 0, fitted, otherwise)
+    return np.asarray(steps, np.float64)
 
 
 def _mean_magnitudes(rows: NDArray[np.int8]) -> Reals:
@@ -132,7 +133,9 @@ def _quantized(values: NDArray[Any], steps: Reals, bits: int) -> Reals:
     if bits == 1:
         return np.where(values < 0, -1.0, 1.0)
     limit = _limit(bits)
-    return np.asarray(np.clip(np.rint(values / steps[:, None]), -limit, limit), np.float64)
+    in_steps = values / steps[:, None]
+    nearest = np.rint(in_steps)
+    return np.asarray(np.clip(nearest, -limit, limit), np.float64)
 
 
 def _rescaled_bias(bias: Tensor, old: Reals, new: Reals, source: Tensor) -> Tensor:

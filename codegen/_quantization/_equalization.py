@@ -229,8 +229,11 @@ def _factors(group: _Group, readers: Sequence[Operator], seen: Seen) -> Array:
         weights = np.max([_weight_widths(reader, count) for reader in dense], 0)
         shares = np.sqrt(widths * weights)
         room = np.minimum(room, shares / np.maximum(shares.max() * widths, 1e-30))
+    room = np.where(widths > 0, room, 1)
+    octaves = np.log2(np.maximum(room, 1))
     # Steps of a sixteenth of an octave keep the result the same if a range changes in its last bit.
-    return np.asarray(np.exp2(np.floor(16 * np.log2(np.maximum(np.where(widths > 0, room, 1), 1))) / 16), np.float32)
+    sixteenths = np.floor(16 * octaves)
+    return np.asarray(np.exp2(sixteenths / 16), np.float32)
 
 
 def _weight_widths(layer: Operator, count: int) -> Array:

@@ -71,7 +71,8 @@ def candidates(calibrated: Calibrated, wanted: Wanted, file: str) -> Iterator[Ca
     levels = found.levels
     is_stateful = _depend_on_states(calibrated.graph)
     for least in (is_stateful * (REAL - 1), is_stateful * REAL, REAL):
-        coarser, levels = levels, np.maximum(levels, np.minimum(least, mixes.most))
+        floors = np.minimum(least, mixes.most)
+        coarser, levels = levels, np.maximum(levels, floors)
         if (levels != coarser).any() and not mixes.excess(levels, wanted.limits, file):
             yield mixes.candidate(levels)
 

@@ -141,7 +141,8 @@ def _followed(graph: Graph, inputs: Sequence[Array]) -> States:
     for before, after in pairs:
         returned = np.stack([_as_input(values, graph, before, after) for values in outputs[after][:-1]])
         given = few[before].reshape(len(returned) + 1, -1)
-        gaps = np.abs(returned.reshape(len(returned), -1) - given[1:]).max(1)
+        apart = returned.reshape(len(returned), -1) - given[1:]
+        gaps = np.abs(apart).max(1)
         changes = np.abs(np.diff(given, axis=0)).max(1)
         if np.mean(gaps < _FOLLOWING * changes) > 0.5 and after not in found.values():
             found.setdefault(before, after)

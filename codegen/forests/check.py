@@ -169,7 +169,8 @@ def _ask_estimator(estimator: Any, x: Array) -> Answers:
 def _ask_trees(estimator: Any, x: Array) -> Answers:
     usual = _ask_estimator(estimator, x.copy())
     scalers, forest = unwrapped(estimator)
-    x, counts = transformed(scalers, x), np.zeros(usual.numbers.shape)
+    x = transformed(scalers, x)
+    counts: Array = np.zeros(usual.numbers.shape)
     trees = getattr(forest, "estimators_", [forest])
     for tree in trees:
         counts[np.arange(len(x)), tree.predict_proba(x).argmax(axis=1)] += 1

@@ -269,7 +269,9 @@ class _Builder:
 def spared_turns(tree: Tree) -> float:
     """Return how many steps aside a path has fewer where the greater child may always follow its parent."""
     shares, inner = tree.visits(), tree.feature != LEAF
-    return float(np.maximum(0, shares[tree.right[inner]] - shares[tree.left[inner]]).sum())
+    left, right = tree.left[inner], tree.right[inner]
+    surplus = shares[right] - shares[left]
+    return float(np.maximum(0, surplus).sum())
 
 
 def lines_touched(tree: Tree, read: Sequence[Sequence[int]]) -> float:

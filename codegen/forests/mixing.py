@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -97,7 +97,7 @@ def _lay_out(parts: Sequence[Numbered], format_: Format, splits: Splits) -> tupl
     if splits.input is Input.FLOAT32:
         least, thresholds = 0, found
         slots = [2 * part.tree.feature + part.tree.missing_goes_left for part in parts]
-        limits = [np.searchsorted(found, part.tree.threshold) for part in parts]
+        limits: list[NDArray[Any]] = [np.searchsorted(found, part.tree.threshold) for part in parts]
     else:
         least, thresholds = min(0, int(np.floor(found[0]))) if format_.threshold == 1 else 0, found[:0]
         slots = [part.tree.feature for part in parts]

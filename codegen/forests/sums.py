@@ -63,7 +63,7 @@ class Sums:
     def cheapest_first(self) -> Sums:
         """Order trees that vote by what they tell for a comparison: the last ones are seldom asked."""
         order = np.argsort([-one.tree.certainty() / one.tree.visits().sum() for one in self.trees], kind="stable")
-        return replace(self, trees=[self.trees[place] for place in order], swing=self.swing[order])
+        return replace(self, trees=[self.trees[place] for place in order.tolist()], swing=self.swing[order])
 
 
 def add_up(forest: Forest, splits: Splits) -> Sums:

@@ -91,7 +91,8 @@ def steps(channels: Channels) -> Ints:
     numerator, denominator = (z << 31) - (1 << 30), np.maximum(multiplier, 1) << left
     least = -(-numerator // denominator)
     constant = np.where(outputs <= 0, -(1 << 33), 1 << 33)  # a multiplier of 0 makes all sums 0
-    return np.where(multiplier == 0, constant, least) - channels.bias[:, None]
+    sums: Ints = np.where(multiplier == 0, constant, least) - channels.bias[:, None]
+    return sums
 
 
 def can_fit(channels: Channels) -> NDArray[np.bool_]:

@@ -137,7 +137,9 @@ def _slopes(operator: Operator) -> Iterator[tuple[int, Array]]:
             require(operator, len(weights) == width, f"band {band} reaches beyond the weights")
             used = np.flatnonzero(weights)
             if used.size:
-                require(operator, first + used[-1] < operator.input(0).size, f"band {band} reaches beyond the bins")
+                require(
+                    operator, bool(first + used[-1] < operator.input(0).size), f"band {band} reaches beyond the bins"
+                )
                 yield first + int(used[0]), weights[used[0] : used[-1] + 1]
             else:
                 yield 0, weights[:0]

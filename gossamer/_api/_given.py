@@ -426,7 +426,8 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
             arrays["node"][len(y) :] = np.repeat(np.arange(len(tests)), [len(own) for _, own in tests])
         x, y = _joined([x, test_x], "data.test"), _joined([y, test_y], "data.test")
         data["split"] = "split"
-    shape, order, is_reshaped = list(x.shape[1:]), [], False
+    shape, is_reshaped = list(x.shape[1:]), False
+    order: list[int] = []
     if taken is not None:
         positions = np.arange(math.prod(shape))
         moved = taken.arranged(positions.reshape(1, *shape)).ravel()

@@ -109,7 +109,8 @@ class History:
 
     def by_round(self) -> Course:
         """Return each node's figures after each of its rounds. Only in lockstep do they belong to one moment."""
-        rounds = np.indices(self.scores.shape)[0] + 1
+        numbers: NDArray[np.int64] = np.indices(self.scores.shape)
+        rounds = numbers[0] + 1
         seconds, joules = np.full(len(rounds), np.nan), np.full(rounds.shape, np.nan)
         if self.cost is not None and not self.is_free:
             seconds, joules = self.cost.elapsed_s, self.cost.spent_j

@@ -85,12 +85,13 @@ class Outcome:
         """Gather the rows of all rounds; what `liars` [N] know does not count."""
         rows = list(rounds)
         names = ("test_correct", "test_count", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
-        columns = [np.array([[row[name] for row in own] for own in rows]) for name in names]  # type: ignore[literal-required]
+        tables = ([[row[name] for row in own] for own in rows] for name in names)  # type: ignore[literal-required]
+        columns: list[np.ndarray] = list(map(np.array, tables))
         if liars is not None:
             columns[0][:, liars] = columns[1][:, liars] = 0
         counted = itemgetter(*COUNTED)
         traffic = sum(np.array([counted(row) for row in own], np.int64).T for own in rows)
-        arrays = (column.astype(kind) for column, kind in zip(columns, _TYPES, strict=True))
+        arrays: Iterable[np.ndarray] = (column.astype(kind) for column, kind in zip(columns, _TYPES, strict=True))
         scores = np.array([row_scores(own) for own in rows], np.float32) if "test_score" in rows[0][0] else None
         diverged = np.array([[row["diverged"] for row in own] for own in rows], np.int64).sum(axis=0)
         extra = _extra(rows, liars)

@@ -41,7 +41,8 @@ def scores_of(columns: Mapping[str, NDArray[Any]]) -> NDArray[np.float64]:
     if "test_score" in columns:
         return np.where(count > 0, np.where(np.isnan(columns["test_score"]), np.inf, columns["test_score"]), np.nan)
     with np.errstate(invalid="ignore", divide="ignore"):
-        return np.where(count > 0, columns["test_correct"] / count, np.nan)
+        shares: NDArray[np.float64] = np.where(count > 0, columns["test_correct"] / count, np.nan)
+        return shares
 
 
 def row_scores(rows: Sequence[Mapping[str, Any]]) -> NDArray[np.float64]:

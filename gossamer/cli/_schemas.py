@@ -150,7 +150,7 @@ def _front() -> Schema:
 
 def _kinds_of_board() -> Schema:
     """Describe `fleet.board`. Any option of a table may come from the board that it is `like`, so none is required."""
-    table = _table(BoardKind) | {"required": []}
+    table: Schema = _table(BoardKind) | {"required": []}
     options = table["properties"]
     for name, part in options.items():
         if "properties" in part:

@@ -51,7 +51,7 @@ def cost_charts(
 ) -> list[str]:
     """Return the charts of the score against the modelled time, and against the modelled energy of a node."""
     note, show = f"{note} {scale_note(metric)}", score_writer(metric)
-    unit, size_s = time_unit(max((own.x.max(initial=0) for own in by_seconds), default=0))
+    unit, size_s = time_unit(max((float(own.x.max(initial=0)) for own in by_seconds), default=0))
     by_time = [replace(own, x=_rounded(own.x / size_s)) for own in by_seconds]  # for round ticks in that unit
 
     def show_time(value: float) -> str:

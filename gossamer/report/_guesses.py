@@ -60,7 +60,8 @@ def read_guesses(folder: Path) -> FleetGuesses | None:
         return None
     try:
         del found["format"]
-        return FleetGuesses(**found | {"timelines": [Timeline(**own) for own in found["timelines"]]})
+        found["timelines"] = [Timeline(**own) for own in found["timelines"]]
+        return FleetGuesses(**found)
     except (TypeError, KeyError) as error:
         raise RunError(f"is damaged: {error}", str(folder / GUESSES), "delete it") from error
 

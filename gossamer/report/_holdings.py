@@ -116,7 +116,7 @@ def _picture(counts: NDArray[np.int64], sizes: NDArray[np.int64], names: Sequenc
 
 def _cells(counts: NDArray[np.int64], across: float, down: float) -> list[str]:
     """Shade by the square root of the count: so that few samples still show beside many."""
-    shades = np.ceil(np.sqrt(counts / max(1, counts.max())) * _SHADES).astype(np.int64)
+    shades = np.ceil(np.sqrt(counts / max(1, int(counts.max()))) * _SHADES).astype(np.int64)
     gap = 1.0 if across > 8 and down > 8 else 0.0
     cell = f"h{across - gap:.1f}v{down - gap:.1f}h-{across - gap:.1f}z"
     paths = []
@@ -131,7 +131,7 @@ def _cells(counts: NDArray[np.int64], across: float, down: float) -> list[str]:
 
 def _sizes(sizes: NDArray[np.int64], across: float, top: float, bottom: float) -> list[str]:
     gap = 1.0 if across > 8 else 0.0
-    scale = (bottom - top) / max(1, sizes.max())
+    scale = (bottom - top) / max(1, int(sizes.max()))
     bars = "".join(
         f"M{_LEFT + node * across:.1f} {bottom:.1f}v-{size * scale:.1f}h{across - gap:.1f}v{size * scale:.1f}z"
         for node, size in enumerate(sizes.tolist())

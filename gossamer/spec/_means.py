@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -49,7 +49,7 @@ class Means:
         for sample, label in zip(x, labels, strict=True):
             mean = (self.means[label].astype(np.float32) - np.float32(128)) / _SPREAD
             residual = sample - mean if self.counts[label] else np.zeros_like(sample)
-            curvature = curvature + np.float32(_dots(residual, residual))
+            curvature = curvature + cast(np.float32, np.float32(_dots(residual, residual)))
             scores = _dots(rows, residual)
             gradient = gradient + scores[:, None] * residual
             for score in scores:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -51,7 +52,7 @@ class Slice:
 
     def scale(self, plain: F32) -> np.float32:
         """Return the scale of this slice of `plain` [P]."""
-        return np.float32(quant.scale_of(plain[self.parameters[~self.is_exact]], self.bits))
+        return cast(np.float32, np.float32(quant.scale_of(plain[self.parameters[~self.is_exact]], self.bits)))
 
     def received(self, plain: F32) -> F32:
         """Return what a receiver reads of this slice of `plain` [P], [n]."""

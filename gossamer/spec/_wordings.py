@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from functools import reduce
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -104,7 +104,7 @@ def decide(
     """Return the guess for the last of the windows that count. `taught` is the discriminant's, if there are samples."""
     guess = _decide_by_texts(prototypes, windows, taught)
     for label, direction in further:
-        distance = np.float32(np.float32(1) - cosine(_centred(windows[-1]), direction))
+        distance = cast(np.float32, np.float32(np.float32(1) - cosine(_centred(windows[-1]), direction)))
         if distance < guess.distance:
             probability = guess.distance / (distance + guess.distance) if distance > 0 else np.float32(1)
             guess = Guess(label, max(probability, guess.probability) if label == guess.label else probability, distance)
@@ -141,7 +141,7 @@ def _mix(text: _I64, lessons: Sequence[_I64]) -> _I64:
 def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
     """Return the prototype of an untaught text, from the texts and prototypes of the taught wordings."""
     direction = _scaled(text, np.float32(1))
-    cosines = [np.float32(cosine(text, other)) for other, _ in taught]
+    cosines = [cast(np.float32, np.float32(cosine(text, other))) for other, _ in taught]
     greatest = max(cosines, default=_CLOSE_ABOVE)
     if greatest <= _CLOSE_ABOVE:
         return _rounded(direction)
@@ -151,7 +151,8 @@ def _follow(text: _I64, taught: Sequence[tuple[_I64, _I64]]) -> _I64:
 
 
 def _length(text: _I64) -> np.float32:
-    return np.float32(np.sqrt(np.float32(text @ text)))
+    length: np.float32 = np.float32(np.sqrt(np.float32(text @ text)))
+    return length
 
 
 def _scaled(text: _I64, length: np.float32) -> _F32:

@@ -359,6 +359,7 @@ class Plan:
         keys, values = self._own_values[name]
         if not keys.size:
             return np.asarray(common, np.int64)
+        a, b = np.asarray(a), np.asarray(b)
         key = np.minimum(a, b, dtype=np.int64) << 16 | np.maximum(a, b, dtype=np.int64)
         place = np.minimum(np.searchsorted(keys, key), keys.size - 1)
         return np.where(keys[place] == key, values[place], common)
@@ -386,7 +387,8 @@ class Plan:
     def delivery_key(self, src: ArrayLike, round_: int) -> NDArray[np.int64]:
         """Return what arrivals of a round are sorted by, before their sequence number (SPEC.md 7.6)."""
         src = np.asarray(src, np.int64)
-        return np.where(src == SERVER, self.nodes, (src - self.first_heard(round_)) % self.nodes)
+        key: NDArray[np.int64] = np.where(src == SERVER, self.nodes, (src - self.first_heard(round_)) % self.nodes)
+        return key
 
     def links(self, round_: int) -> Links:
         """Return the links of a round, [E, 2], whatever their direction (SPEC.md 7.2)."""

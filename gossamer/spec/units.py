@@ -116,7 +116,8 @@ def head_units(importance: F32, head: np.float32) -> I64:
     with np.errstate(invalid="ignore"):
         enough = running >= head * running[-1]
     count = np.where(enough.any(axis=0), np.argmax(enough, axis=0) + 1, len(importance))
-    return np.minimum(count, int(head * np.float32(len(importance))) + 1).astype(np.int64)
+    in_head: I64 = np.minimum(count, int(head * np.float32(len(importance))) + 1).astype(np.int64)
+    return in_head
 
 
 def _cut(units: Units, ranked: I64, head: I64, first: int, segments: int) -> I64:

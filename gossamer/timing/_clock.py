@@ -75,7 +75,7 @@ class Rounds:
     @property
     def all_joules(self) -> F64:
         """The sum over the causes."""
-        return np.sum(list(self.joules.values()), axis=0)  # type: ignore[no-any-return]
+        return np.sum(list(self.joules.values()), axis=0)
 
 
 class Clock:

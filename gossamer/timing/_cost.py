@@ -36,7 +36,8 @@ _MOSTLY: Final = 0.5
 def capacities_j(experiment: Experiment) -> F64:
     """Return the energy in each node's full battery, [N]; infinite without batteries."""
     energy = experiment.energy
-    return np.broadcast_to(energy.battery_mah or math.inf, experiment.experiment.nodes) * 3.6 * energy.volts
+    joules: F64 = np.broadcast_to(energy.battery_mah or math.inf, experiment.experiment.nodes) * 3.6 * energy.volts
+    return joules
 
 
 @dataclass(frozen=True)

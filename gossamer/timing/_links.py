@@ -86,7 +86,8 @@ class SeparateLinks:
         """Return `_byte_s` for rounds whose graphs may differ, each [R, N]."""
         busiest_s, all_s = np.empty((2, *counts.present.shape))
         for graph, numbers in self._stretches(first, len(all_s)):
-            rows, degrees = numbers - first, graph.degrees
+            rows = numbers - first
+            degrees: I64 | F64 = graph.degrees
             if self._is_uniform and self._plan.topology.is_drawn_anew and not self._to_some:
                 # Drawing every graph again would slow the run down, and a node's bytes tell its degree.
                 sent = counts.bytes_sent[rows]

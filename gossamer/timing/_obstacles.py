@@ -38,10 +38,9 @@ def period_obstacles(experiment: Experiment, rounds: Rounds, present: Mask, slow
     flash_s, computing_s = rounds.flash_s, rounds.computing_s
     is_free = experiment.experiment.pace == "free"
     if not is_free:  # Every node waits for the slowest.
-        flash_s, computing_s, slowed = (
-            np.broadcast_to((present * own).max(axis=1, keepdims=True), present.shape)
-            for own in (flash_s, computing_s, slowed)
-        )
+        parts: tuple[np.ndarray, ...] = (flash_s, computing_s, slowed)
+        greatest = ((present * own).max(axis=1, keepdims=True) for own in parts)
+        flash_s, computing_s, slowed = (np.broadcast_to(own, present.shape) for own in greatest)
     work_s = np.where(present, rounds.busy_s - flash_s, 0)
     if is_free:
         work_s = np.maximum(work_s - _excused_s(experiment, rounds, work_s > period_s), present * computing_s)

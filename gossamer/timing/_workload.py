@@ -85,7 +85,7 @@ class Workload:
             arrays = [np.broadcast_to(np.asarray(values[item.name], np.float64), nodes) for item in fields(cls)]
         except KeyError, TypeError, ValueError:
             return None
-        return cls(*arrays) if np.isfinite(arrays).all() else None
+        return cls(*arrays) if np.isfinite(np.asarray(arrays)).all() else None
 
 
 def _board_columns(job: Job) -> dict[str, F64]:

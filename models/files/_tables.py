@@ -173,7 +173,7 @@ def _are_few(is_incomplete: NDArray[np.bool_], raw: Raw) -> bool:
     # Beside several sensors that stop, a constant is a setting, such as the logger's position.
     if not readings or not all(one.is_clock() or (len(readings) > 1 and not np.ptp(one.values)) for one in full):
         return False
-    has_reading = ~np.isnan(readings).all(axis=0)
+    has_reading = ~np.isnan(np.asarray(readings)).all(axis=0)
     return bool(has_reading.sum() >= ROWS_MIN and is_incomplete[has_reading].mean() <= _INCOMPLETE_MAX)
 
 

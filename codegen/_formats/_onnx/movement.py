@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from itertools import accumulate
 from math import prod
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
@@ -55,7 +55,7 @@ def _blocks(builder: Builder, node: Node) -> View:
     is_depth_first = node.attributes.get("mode") == "CRD"
     if node.kind == "SpaceToDepth":
         images, _, rows, columns = node.shape
-        split = (images, x.shape[1], rows, size, columns, size)
+        split: tuple[int, ...] = (images, x.shape[1], rows, size, columns, size)
         order = (0, 1, 3, 5, 2, 4) if is_depth_first else (0, 3, 5, 1, 2, 4)
     else:
         images, channels, _, _ = node.shape
@@ -118,7 +118,9 @@ def _cut(builder: Builder, x: View, begin: Sequence[int], counts: Sequence[int],
     inputs = [builder.arranged(x, layout), builder.integers(begin)]
     if is_plain:
         return View.of(builder.emit("SLICE", [*inputs, builder.integers(counts)]), layout)
-    ends = np.add(begin, np.multiply(np.subtract(counts, 1), steps)) + np.sign(steps)
+    strides = np.subtract(counts, 1)
+    spans = np.multiply(strides, steps)
+    ends = np.add(begin, spans) + np.sign(steps)
     options = SliceOptions(end_mask=sum(1 << axis for axis, end in enumerate(ends) if end < 0))
     inputs += [builder.integers(ends), builder.integers(steps)]
     return View.of(builder.emit("STRIDED_SLICE", inputs, options), layout)
@@ -164,7 +166,7 @@ def _scatter(builder: Builder, node: Node) -> View:
     require(0 < depth <= x.rank and updates.shape == indices.shape[:-1] + x.shape[depth:], "its shapes do not match")
     require(((-lengths <= indices) & (indices < lengths)).all(), "an index is out of range for its axis")
     run, count = prod(x.shape[depth:]), prod(x.shape[:depth])
-    places = np.arange(count).reshape(lengths)
+    places = np.arange(count).reshape(x.shape[:depth])
     places[tuple(indices.reshape(-1, depth).T)] = count + np.arange(indices.size // depth)
     both = join(builder, [one.reshaped((one.tensor.size // run, run)) for one in (x, updates)], 0)
     return pick(builder, both, 0, places.reshape(-1)).reshaped(x.shape)
@@ -208,7 +210,8 @@ def _pad(builder: Builder, node: Node) -> View:
             x = join(builder, [*left, x, *right], axis)
         return x
     layout = best_layout([x])
-    pairs = builder.integers([(0, 0) if axis is None else around[axis] for axis in layout])
+    widths: list[Any] = [(0, 0) if axis is None else around[axis] for axis in layout]
+    pairs = builder.integers(widths)
     inputs = [builder.arranged(x, layout), pairs]
     if mode == "reflect":
         return View.of(builder.emit("MIRROR_PAD", inputs, MirrorOptions()), layout)

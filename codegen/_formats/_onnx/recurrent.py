@@ -7,7 +7,7 @@ it has no GRU.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
@@ -104,7 +104,8 @@ def _layers(builder: Builder, node: Node, direction: int, rows: slice) -> list[_
         def apply(x: View) -> View:
             if x.tensor.data is None:
                 return dense(builder, x, *constants)
-            return View.of(builder.constant(builder.arranged(x).data @ weights.T + bias))  # a constant state
+            state = cast(np.ndarray, builder.arranged(x).data)  # a constant state
+            return View.of(builder.constant(state @ weights.T + bias))
 
         return apply
 

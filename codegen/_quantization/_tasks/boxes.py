@@ -175,6 +175,9 @@ def _corners(exact: Array, found: Array) -> list[Array]:
 
 def _overlaps(one: Array, other: Array) -> Array:
     """Return the intersection over the union for each pair of boxes."""
-    shared = np.maximum(np.minimum(one[:, 2:], other[:, 2:]) - np.maximum(one[:, :2], other[:, :2]), 0).prod(1)
-    areas = sum(np.maximum(box[:, 2:] - box[:, :2], 0).prod(1) for box in (one, other))
+    ends = np.minimum(one[:, 2:], other[:, 2:])
+    starts = np.maximum(one[:, :2], other[:, :2])
+    shared = np.maximum(ends - starts, 0).prod(1)
+    sides = (box[:, 2:] - box[:, :2] for box in (one, other))
+    areas = sum(np.maximum(own, 0).prod(1) for own in sides)
     return np.asarray(shared / np.maximum(areas - shared, 1e-30))

@@ -191,8 +191,10 @@ class _Output:
         are_logits = self.kind != "LOGISTIC"
         if are_logits and labels is not None:
             truth = labels[self.samples.probing]
-            are_logits = ((self.typical > 0) == truth).sum() >= ((self.typical > 0.5) == truth).sum()
-        convert: Callable[[Array], Array] = sigmoid if are_logits else np.asarray
+            are_logits = bool(((self.typical > 0) == truth).sum() >= ((self.typical > 0.5) == truth).sum())
+        convert: Callable[[Array], Array] = np.asarray
+        if are_logits:
+            convert = sigmoid
 
         def probabilities(values: Array) -> Array:
             present = np.clip(convert(values.reshape(len(values), -1)), 0, 1)

@@ -98,7 +98,7 @@ class _Aligner:
     def spread(self, chain: _Chain) -> _Path:
         """Return the first guess."""
         loud, spoken = ~self._heard(chain)[1], np.flatnonzero(chain.words >= 0)
-        place = (np.cumsum(loud) - 1).clip(0) * len(spoken) // max(1, loud.sum())
+        place = (np.cumsum(loud) - 1).clip(0) * len(spoken) // max(1, int(loud.sum()))
         return _Path(chain, np.where(loud, spoken[place], 0), 0)
 
     def learn(self, paths: Sequence[_Path], rate: float) -> None:

@@ -39,7 +39,7 @@ class Splicer:
         self._numbers = {name: number for number, name in enumerate(cuts.phonemes) if name}
         self._speakers = []
         for frames in np.split(cuts.frames, np.flatnonzero(np.diff(cuts.speakers)) + 1):
-            first = max(0, frames.min())
+            first = max(0, int(frames.min()))
             heard = cuts.units[first : frames.max()]
             starts = np.flatnonzero(np.diff(heard, prepend=-2, append=-2))
             units, lengths = heard[starts[:-1]], np.diff(starts)

@@ -442,7 +442,8 @@ class FleetConfig(Section):
         fleet, which has neither bound, gets the largest values.
         """
         train = {name: getattr(self.train, name) for name in ("batch", "local_steps", "lr")} | _given(self.train)
-        model = {"layers": (self.fleet.front.features, len(self.fleet.classes))} | _given(self.model)
+        layers = (self.fleet.front.features, len(self.fleet.classes))
+        model: dict[str, Any] = {"layers": layers} | _given(self.model)
         model = {name: value for name, value in model.items() if name in ModelSection.model_fields}
         return {
             "experiment": ExperimentSection(

@@ -65,7 +65,8 @@ def outlines_in(image: bytes, classes: Sequence[str]) -> dict[str, U8]:
     """Return the outlines of an image's given weights, by class."""
     parsed = parse_image(image)
     entry = np.dtype([("label", "<u4"), ("rows", np.uint8, (OUTLINE_ROWS, parsed.test_x.shape[1]))])
-    return {classes[label]: rows for label, rows in np.frombuffer(parsed.blocks.get(Block.OUTLINES, b""), entry)}
+    entries: np.ndarray = np.frombuffer(parsed.blocks.get(Block.OUTLINES, b""), entry)
+    return {classes[label]: rows for label, rows in entries}
 
 
 def lacks_room_for_outlines(fleet: Fleet) -> bool:
@@ -82,7 +83,8 @@ def lacks_room_for_outlines(fleet: Fleet) -> bool:
 
 
 def _sides(rest: I64, axis: I64) -> I64:
-    return np.where(rest @ axis < 0, -1, 1)[:, None]
+    sides: I64 = np.where(rest @ axis < 0, -1, 1)[:, None]
+    return sides
 
 
 def _mean_bytes(values: I64) -> I64:

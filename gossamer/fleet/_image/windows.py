@@ -90,7 +90,7 @@ class Windows:
         end_ms = trace.ms[self._last].astype(np.int64)
         for row in np.flatnonzero(trace.said != NOBODY).tolist():
             now_ms, reach_ms = int(trace.ms[row]), SAID_MS if trace.said_ms is None else int(trace.said_ms[row])
-            first, end = np.searchsorted(end_ms, [now_ms - reach_ms, now_ms + 1])
+            first, end = np.searchsorted(end_ms, [now_ms - reach_ms, now_ms + 1]).tolist()
             self._tell(labels, np.arange(first, end), int(trace.said[row]))
         edges = np.flatnonzero(np.diff(trace.truth.astype(np.int16), prepend=-1, append=-1))
         for first, end in pairwise(edges.tolist()):

@@ -90,8 +90,8 @@ def given_of(built: FleetFolder, answers: Sequence[Learned]) -> Given:
     if fleet.bursts and fleet.bursts.declines_outlines:
         return given
     labels = np.frombuffer(b"".join(answer.labels for answer in answers if answer.features), np.uint8)
-    samples = np.frombuffer(b"".join(answer.features for answer in answers), np.uint8)
-    samples = samples.reshape(-1, fleet.own.sample_bytes)[:, : fleet.own.front.features]
+    features = np.frombuffer(b"".join(answer.features for answer in answers), np.uint8)
+    samples = features.reshape(-1, fleet.own.sample_bytes)[:, : fleet.own.front.features]
     given = given.with_outlines(samples, np.array(given.classes)[labels])
     outlines = given.outlines | outlines_in(built.image, given.classes)
     return replace(given, outlines=outlines, trained_on=_count_samples(built, answers))

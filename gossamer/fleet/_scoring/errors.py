@@ -34,7 +34,7 @@ class Estimates:
     """Full test rows and the answers to them. An unknown row has NaN, and counts as if it had got `mean`."""
 
     rows: F32
-    answers: F64
+    answers: F32 | F64
     mean: float
     references: Mapping[str, float] = field(default_factory=dict)  # The RMSE of each of `REFERENCES`.
     reference_rows: int = 0  # They were trained on so many rows.

@@ -320,7 +320,8 @@ def _changes(series: _Series, mark: Mark, findings: Findings) -> F64:
         what = f"{series.name} has no number in {counted(len(words), 'row')}, such as {example}: taken as unavailable"
         findings.note(f"{what}; if a spreadsheet changed the file, use it as Home Assistant saved it")
     order = np.argsort(series.times_s, kind="stable")
-    changes = np.stack([series.times_s, np.array(values, np.float64), series.lines], axis=1)[order]  # None becomes NaN.
+    numbers = np.array(values, np.float64)  # None becomes NaN.
+    changes: F64 = np.stack([series.times_s, numbers, series.lines], axis=1)[order]
     is_mean = series.is_mean[order]
     if not is_mean.any():
         return changes

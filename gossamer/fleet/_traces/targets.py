@@ -108,7 +108,8 @@ def ranges_of(stored: U8) -> U8:
 
 def range_names(stored: U8) -> NDArray[np.str_]:
     """Return the class of each stored sample."""
-    return np.array(RANGE_NAMES)[ranges_of(stored)]
+    names: NDArray[np.str_] = np.array(RANGE_NAMES)[ranges_of(stored)]
+    return names
 
 
 def for_outlines(stored: U8) -> U8:

@@ -107,7 +107,7 @@ def _mistakes(fleet: Fleet, board: int, trace: Trace, answers: Answers, score: S
             lasts = duration_text((end - first) * own.front.step / own.front.rate_hz / 3600)
             from_ms = mistake.first_ms - _span_ms(fleet)
             remark = f"{taken}, {lasts}" if taken else lasts
-            yield _Moment(kind, label, board, from_ms, mistake.last_ms, remark, first - end)
+            yield _Moment(kind, label, board, from_ms, mistake.last_ms, remark, int(first - end))
 
 
 def count_dark(fleet: Fleet, answers: Answers, score: Score) -> Counter[tuple[int, int]]:

@@ -196,7 +196,10 @@ class _Run:
             array[index] = values
             return
         assert isinstance(target, ast.Name)
-        before = self._locals.get(target.id) or (np.zeros(self._count, wide(values).dtype), np.zeros(self._count, bool))
+        before: tuple[NDArray[Any], NDArray[Any]] = self._locals.get(target.id) or (
+            np.zeros(self._count, wide(values).dtype),
+            np.zeros(self._count, bool),
+        )
         after, is_set = (array.copy() for array in before)  # an earlier access may hold the old values as its index
         after[lanes], is_set[lanes] = values, True
         self._locals[target.id] = after, is_set

@@ -89,7 +89,8 @@ def full(*lengths_and_value: Any) -> Array:
 def arange(first: Any, end: Any) -> Array:
     """Return successive whole numbers."""
     _limit(count := _natural(max(int(end) - int(first), 0)))
-    return np.arange(count, dtype=np.int64) + np.int64(first)
+    numbers: Array = np.arange(count, dtype=np.int64) + np.int64(first)
+    return numbers
 
 
 def reshape(unknown: int | None, array: Array, *lengths: Any) -> Array:

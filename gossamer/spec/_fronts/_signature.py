@@ -50,7 +50,9 @@ def judge(signature: NDArray[np.uint8], taught: NDArray[np.uint8]) -> Trouble | 
     """Return why a signature [34] matches none of the taught ones [n, 34]; None if it does, or if there are none."""
     apart = taught.astype(np.int64) - signature
     layout, detail, lighting = np.split(apart, [_CELLS, 2 * _CELLS], axis=1)
-    light = _total(np.minimum(np.abs(lighting), 16) * (8, 12)) // 5
+    distances: NDArray[np.int64] = np.abs(lighting)
+    clipped = np.minimum(distances, 16)
+    light = _total(clipped * (8, 12)) // 5
     keeps_contrast = 2 * _contrast(signature[None]) + _CONTRAST_SLACK >= _contrast(taught)
     is_uncovered = keeps_contrast & (_length(np.maximum(detail, 0)) < _LOST_LIMIT)
     is_alike = (_length(layout) + light < _LIGHT_LIMIT) & (_length(layout) + _length(detail) < _VIEW_LIMIT)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
@@ -95,7 +95,7 @@ def _mean(rows: F32) -> F32:
 
 
 def _dot(a: F32, b: F32) -> np.float32:
-    return np.float32(ordered_sum(a * b))
+    return cast(np.float32, np.float32(ordered_sum(a * b)))
 
 
 def _scatter_times(x: F32, groups: list[slice], direction: F32) -> F32:

@@ -31,7 +31,8 @@ def _batch_sum(terms: F32) -> F32:
 
 
 def _count(x: F32) -> np.float32:
-    return np.float32(x.shape[3]) * np.float32(x.shape[0] * x.shape[1])
+    count: np.float32 = np.float32(x.shape[3]) * np.float32(x.shape[0] * x.shape[1])
+    return count
 
 
 def forward(layer: Layer, weights: F32, bias: F32, x: F32, *, is_training: bool) -> tuple[F32, Normalized]:

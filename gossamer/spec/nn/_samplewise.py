@@ -102,7 +102,7 @@ def hessian_products(network: Network, w: F32, x: F32, labels: I64, direction: F
     for s in range(samples):
         pieces = []
         for number in range(len(layers)):
-            by_weights = np.outer(slope_tangents[number][:, s], values[number][:, s])
+            by_weights: Array = np.outer(slope_tangents[number][:, s], values[number][:, s])
             if number:
                 by_weights = by_weights + np.outer(slopes[number][:, s], tangents[number][:, s])
             pieces += [by_weights.reshape(-1), slope_tangents[number][:, s]]

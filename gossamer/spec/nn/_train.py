@@ -201,7 +201,8 @@ def train_batch(
     network: Network, flat: F32, x: F32, labels: Array, dropout: Dropout | None = None, soft: Soft | None = None
 ) -> Trained:
     """Take a batch forward and backward, with the arguments of `gradient`."""
-    model, samples = network.model, x.shape[1]
+    model = network.model
+    samples: int = x.shape[1]
     parameters = network.parameters(flat)
     done = _forth(network, parameters, x, dropout, is_training=True)
     task = model.objective

@@ -110,7 +110,8 @@ class ChipBoard(Board):
         if frames := b"".join(_WORD.pack(len(data)) + data for kind, data in messages if kind == Line.FRAME.code):
             append_bytes(self.folder / _FRAMES, frames)
         super().say([message for message in messages if message[0] != Line.FRAME.code])
-        self._step_ms = (self._step_ms[1], *Line.GO.unpack(messages[-1][1]))
+        (until_ms,) = Line.GO.unpack(messages[-1][1])
+        self._step_ms = (self._step_ms[1], until_ms)
         self._step = self._finish_step(messages)
 
     def hear(self) -> Message:

@@ -29,7 +29,7 @@ def copy_fleet(run: Recorded, project: Path) -> tuple[dict[str, Any], list[str]]
         raise RunError(f"learned from the fleet {path}, which is gone", str(run.folder), "restore that project")
     fleet, written = read_fleet(path), FleetLoader(path).written(())["fleet"]
     kept = _KEPT if fleet.has_distance else (*_KEPT, "unknown_below")  # A limit for distances is none for a softmax.
-    options = {key: value for key, value in written.items() if key in kept} | {"scaling": _TRACES}
+    options: dict[str, Any] = {key: value for key, value in written.items() if key in kept} | {"scaling": _TRACES}
     traces = path.parent / fleet.own.scaling
     for file in input_files(fleet):
         if file.is_relative_to(traces) and file.name != "learned_rows.crc":

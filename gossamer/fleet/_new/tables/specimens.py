@@ -134,7 +134,7 @@ def _folds(samples: Samples, ids: NDArray[np.int64], taught: _Places) -> NDArray
         specimens = [rows for rows in specimens if per_class[samples.y[rows]].min() >= _PER_CLASS_MIN]
     else:
         specimens = specimens[1:-1]
-    folds = np.full(ids.max() + 1, -1)
+    folds: NDArray[np.int64] = np.full(ids.max() + 1, -1)
     chosen = [ids[rows[0]] for rows in specimens]
     folds[chosen] = np.arange(len(specimens)) % _FOLDS
     return folds[ids]
