@@ -32,8 +32,9 @@ def _advise(data: bytes, path: Path) -> NoReturn:
         what = "this is a program of torch.export, and loading it can run pickled code"
         mend = f"{trusted}: gs.export(torch.export.load({file}))"
     elif "constants.pkl" in names:
-        what = "this is a TorchScript module, and loading it can run code"
-        mend = f"{trusted}: gs.export(torch.jit.load({file}), example)"
+        what = "this is a TorchScript module, which PyTorch cannot load from version 2.16 on"
+        convert = f"torch.onnx.export(torch.jit.load({file}), example, 'model.onnx', dynamo=False)"
+        mend = f"if you trust the file, convert it with an older PyTorch, and export the result: {convert}"
     else:
         what = "this is a PyTorch checkpoint, which is a pickle and needs the model's Python class"
         mend = building.format(f"module.load_state_dict(torch.load({file}, weights_only=True))")

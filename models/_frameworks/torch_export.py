@@ -74,11 +74,10 @@ class TorchModel:
         if not all(map(importlib.util.find_spec, ("onnx", "onnxscript"))):
             what = "PyTorch's exporter needs the packages onnx and onnxscript"
             raise GossamerError(what, "source", install_extra("torch"))
-        is_script = isinstance(self._source, torch.jit.ScriptModule)  # which only the older exporter reads
         example = tuple(one.clone() for one in self.example)
         try:
             with self._evaluating(), _quiet():
-                torch.onnx.export(self._module, example, path, dynamo=not is_script, external_data=False, verbose=False)
+                torch.onnx.export(self._module, example, path, external_data=False, verbose=False)
         except Exception as error:
             what = f"PyTorch {torch.__version__} cannot export it to ONNX: {first_sentence(error.__cause__ or error)}"
             mend = "rewrite that part of `forward`, without shapes or branches that depend on values"

@@ -79,22 +79,26 @@ def test_the_examples_of_the_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 class Two(nn.Module):
     def forward(self, a: Any, b: Any) -> Any:
-        return (a - b, a * b) if torch.jit.is_tracing() else {"z": a - b, "a": a * b}
+        return {"z": a - b, "a": a * b}
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("file", ["m.pt2", "m.pt"])
-def test_the_advice_for_a_saved_program_works(file: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_advice_for_a_saved_program_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     example = torch.ones(1, 3), torch.ones(1, 3)
-    if file == "m.pt2":
-        torch.export.save(torch.export.export(Two(), example), file)
-    else:
-        torch.jit.trace(Two(), example).save(file)
+    torch.export.save(torch.export.export(Two(), example), "m.pt2")
     with pytest.raises(gs.GossamerError, match="if you trust the file") as caught:
-        gs.export(file)
+        gs.export("m.pt2")
     call = caught.value.mend.rpartition(": ")[2].removesuffix(")") + ", check=True, samples=2)"
     assert largest_differences(eval(call, {"gs": gs, "torch": torch, "example": example}).report) == [0, 0]
+
+
+def test_a_torchscript_file_is_sent_to_a_pytorch_that_loads_it(tmp_path: Path) -> None:
+    with zipfile.ZipFile(tmp_path / "m.pt", "w") as archive:
+        for name in "data.pkl", "code/__torch__.py", "constants.pkl":
+            archive.writestr(f"m/{name}", b"")
+    with pytest.raises(gs.GossamerError, match="TorchScript.*older PyTorch.*torch.onnx.export"):
+        gs.export(tmp_path / "m.pt")
 
 
 class Touching:
