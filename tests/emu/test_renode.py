@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import re
 import signal
@@ -288,6 +289,8 @@ def played(_renode: None, tmp_path_factory: pytest.TempPathFactory, request: pyt
             place.round(5)
         found.error = str(error.value)
     key = bytes(place._key)
+    del place, error
+    gc.collect()  # A connection to Docker that was not closed properly would otherwise fail some later test.
     found.left += [path for path in folder.rglob("*") if path.is_file() and key in path.read_bytes()]
     return found
 

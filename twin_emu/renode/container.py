@@ -88,7 +88,8 @@ class RenodeContainer:
             self._input = line._sock
             listener = threading.Thread(target=copy_words, args=(line, log), daemon=True)
             listener.start()
-            for call in (self._input.close, line.close, listener.join, removal):  # the last comes first
+            # Closing only the line would make its HTTP response print an error when it is collected.
+            for call in (self._input.close, line._response.close, listener.join, removal):  # the last comes first
                 self._closing.callback(call)
             self._container.start()
             self._container.reload()
