@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer._api._stored_arrays import as_stored
 from tests.api.test_run import sections, small
 
 
@@ -61,3 +62,11 @@ def test_a_study_keeps_its_trials_for_the_same_arrays_and_no_others():
         assert trials(sections()) == 1
     assert trials(sections()) == 1
     assert trials(shifted()) == 2
+
+
+def test_a_stored_file_with_a_further_array_or_with_damage_is_not_taken():
+    np.savez("new.npz", x=[1, 2])
+    np.savez("more.npz", x=[1, 2], node=[0, 1])
+    Path("damaged.npz").write_bytes(b"PK")
+    content = Path("new.npz").read_bytes()
+    assert as_stored(content, map(Path, ["more.npz", "damaged.npz", "missing.npz"])) == content
