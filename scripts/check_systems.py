@@ -41,6 +41,8 @@ PRNG: Final = """
 unsigned char SystemFunction036(void *, unsigned long);
 __declspec(dllexport) int ProcessPrng(void *to, unsigned long long bytes) { return SystemFunction036(to, bytes); }
 """
+# These two crash Wine 8, and the modules `platform` and `shutil` can do without them.
+HIDE_FROM_PYTHON: Final = "import _winapi, sys; sys.modules['_wmi'] = None; vars(_winapi).pop('CopyFile2', None)\n"
 # The kernel does not know that programs for Arm need QEMU, so each is replaced by a script that starts it.
 ARM_CC: Final = """#!/bin/sh
 aarch64-linux-gnu-gcc "$@" || exit
@@ -147,6 +149,7 @@ def check_windows(reference: Future[None]) -> None:
     """Check conda-forge's Python for Windows under Wine."""
     home, zig = WORK / "windows", (*ZIG, "-target", "x86_64-windows-gnu")
     install(home, "win-64", [f"python={VERSION}"], home / "Lib/site-packages", ["win_amd64"], ["colorama"])
+    (home / "Lib/site-packages/wine.pth").write_text(HIDE_FROM_PYTHON, "utf-8")
     wine = {"WINEPREFIX": str(WORK / "wine"), "WINEDEBUG": "-all", "LC_ALL": "C.UTF-8"}
     if not (home / "bcryptprimitives.dll").exists():
         call("wine", "winecfg", "-v", "win10", **wine, WINEDLLOVERRIDES="mscoree,mshtml=")
