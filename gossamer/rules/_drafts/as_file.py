@@ -65,8 +65,7 @@ class _Writer:
                 n.id: base for n, base in zip(node.bases, value.__bases__, strict=False) if isinstance(n, ast.Name)
             }
             self._named -= {value.__name__} if scope.get(value.__name__, value) in value.__bases__ else set()
-        for name in sorted(_free_names(text) & scope.keys()):
-            self._name(name, scope[name], scope)
+        self._add_names_in(text, scope)
         self._named.add(value.__name__)
         self.parts.append(text + "".join(self._present_constants(value, node)))
         for name, member in vars(value).items() if isinstance(value, type) else ():
@@ -104,6 +103,11 @@ class _Writer:
                         if not line or first <= line <= last:
                             return n, textwrap.dedent("".join(lines[first - 1 : last])).rstrip()
         raise self._refusal(f"the source of `{value.__name__}` cannot be found")
+
+    def _add_names_in(self, text: str, scope: Mapping[str, Any]) -> None:
+        """Add the values that a text reads from outside itself."""
+        for name in sorted(_free_names(text) & scope.keys()):
+            self._name(name, scope[name], scope)
 
     def _name(self, name: str, value: Any, scope: Mapping[str, Any]) -> None:
         if name in self._named:
@@ -155,8 +159,7 @@ class _Writer:
             parameters = ", ".join(one.__name__ for one in alias.__type_params__)
             value = call_evaluate_function(alias.evaluate_value, Format.STRING)
             text = f"type {alias.__name__}{f'[{parameters}]' if parameters else ''} = {value}"
-            for name in sorted(_free_names(text) & scope.keys()):
-                self._name(name, scope[name], scope)
+            self._add_names_in(text, scope)
             self.parts.append(text)
         return alias.__name__
 
@@ -168,8 +171,7 @@ class _Writer:
             if isinstance(n, ast.Lambda) and n.lineno == code.co_firstlineno and bodies:
                 if (n.lineno, n.col_offset) < max(bodies) < (n.end_lineno, n.end_col_offset):
                     scope = {**scope, **function.__globals__, **dict(_enclosed(function))}
-                    for name in sorted(_free_names(text := ast.unparse(n)) & scope.keys()):
-                        self._name(name, scope[name], scope)
+                    self._add_names_in(text := ast.unparse(n), scope)
                     return f"({text})"
         raise self._refusal("the source of a lambda cannot be found")
 
