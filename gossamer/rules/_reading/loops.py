@@ -53,7 +53,7 @@ class _Head:
             return self._number(n)
         if isinstance(n, ast.Call) and (called := self._reader.meaning(n.func)) in (range, enumerate, zip, reversed):
             if n.keywords:
-                typer.wrong(n.keywords[0], "is a keyword argument, which a loop cannot take", "leave it out")
+                typer.wrong(n.keywords[0], "is a keyword argument, which a loop cannot take", "rewrite the loop")
                 return None
             if not ((called is zip and n.args) or (called is enumerate and len(n.args) == 1)):
                 typer.wrong(n, "a loop cannot run over this", _FIX)
