@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
@@ -282,7 +281,8 @@ def build_fleet(
             "--out",
             "-o",
             metavar="DIR",
-            help="Output folder [default: ./out; for a library, in the Arduino sketchbook or PlatformIO's lib].",
+            help="Output folder [default: out, beside the fleet file; for a library, in the Arduino sketchbook or"
+            " PlatformIO's lib].",
         ),
     ] = None,
     flash_mb: Annotated[
@@ -368,15 +368,11 @@ def flash_fleet(
     """
     from gossamer.cli._fleet_flash import flash
     from gossamer.fleet._config.fleet import load_fleet
-    from gossamer.fleet._esp_idf.cmake import OUT
-    from gossamer.fleet._folder.default_folder import check_flash_folder
+    from gossamer.fleet._folder.default_folder import default_folder
     from gossamer.fleet._hardware.command import FlashRequest
 
     loaded = load_fleet(fleet, set_ or [])
-    if out is None:
-        out = fleet.parent / OUT
-        for line in check_flash_folder(loaded):
-            print(line, file=sys.stderr)
+    out = out or default_folder(fleet)
     request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run, board)
     flash(request, agrees=yes, as_json=json_)
 

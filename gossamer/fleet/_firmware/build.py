@@ -21,6 +21,7 @@ from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.own_files import check_build
 from gossamer.fleet._firmware.receivers import check_receivers
 from gossamer.fleet._folder.changes import Cost, Harm, check_feature_order, compare
+from gossamer.fleet._folder.default_folder import source_record
 from gossamer.fleet._folder.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
 from gossamer.fleet._folder.folder import JOURNAL, KEY, FleetFolder, check_boards, is_fleet_folder, read_fleet_key
 from gossamer.fleet._folder.register import EMPTY_REGISTER, REGISTER
@@ -104,7 +105,14 @@ def build_folder(
     image = image_of(fleet, {}, scaling)
     folder = FleetFolder(out, fleet, image, boards or (before.boards if before else _BOARDS))
     yield from _write(
-        folder, before, flash_mb or flash_mb_of(out), replace=replace, new_key=new_key, quiet=quiet, dry_run=dry_run
+        folder,
+        before,
+        flash_mb or flash_mb_of(out),
+        replace=replace,
+        new_key=new_key,
+        source=fleet.path,
+        quiet=quiet,
+        dry_run=dry_run,
     )
 
 
@@ -165,6 +173,7 @@ def _write(
     *,
     replace: bool,
     new_key: bool,
+    source: Path | None = None,
     copy_of: Release | None = None,
     quiet: bool = False,
     dry_run: bool = False,
@@ -197,6 +206,8 @@ def _write(
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
     for_program = _with_tables(generated, fleet, flash_mb)
     public = for_program | FleetFolder(out, fleet, image, boards).files()
+    if source is not None:
+        public = source_record(source, out) | public
     if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
         public = {REGISTER: EMPTY_REGISTER.encode()} | public
     if new_key or not (out / KEY).exists() or not recorded_in(out):

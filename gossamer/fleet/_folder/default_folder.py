@@ -1,70 +1,94 @@
-"""Keep a command's default folder from starting a second fleet beside the one that a fleet file already has.
+"""Choose the folder of a fleet file, so that its fleet neither gets a second key nor shares one with another file.
 
-`fleet build` writes ./out, and `fleet flash` writes the folder out beside the fleet file, so they differ in any other
-working folder. The project also remembers the --out of the last `fleet flash`.
+That folder is `out` beside the file. A build records there which file it was made from.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import tomllib
 from contextlib import suppress
+from difflib import SequenceMatcher
 from pathlib import Path
+from typing import Any, Final
 
 from gossamer._system import quoted
+from gossamer._util.files import named_from, sorted_paths
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.cmake import OUT, linked_folder
-from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
+from gossamer.fleet._folder.fingerprints import EARLIER
+from gossamer.fleet._folder.folder import FLEET_FILE, is_fleet_folder
 from gossamer.fleet._folder.register import Register
 
-
-def check_build_folder(fleet: Fleet, out: Path | None, changes: Sequence[str]) -> list[str]:
-    """Return the warnings for a `fleet build` with this --out, or without one.
-
-    `changes` are the options given that are meant for an existing fleet. Raises RunError if the default would miss it.
-    """
-    default = Path(OUT)
-    if (found := _rival(fleet, out or default)) is None:
-        return []
-    if out is not None:
-        if "--new-key" not in changes or _has_boards(out) or not _has_boards(found):
-            return []
-        what = f"no board was flashed from {out}, so the boards keep their key"
-        return [f"warning: {what}; to revoke it, repeat this with {quoted('--out', found)}"]
-    is_in_use = default.resolve() == (fleet.path.parent / OUT).resolve() and _has_boards(default)
-    if changes and not is_in_use and (_has_boards(found) or not is_fleet_folder(default)):
-        what = f"would not reach the fleet in {found}, because this command writes ./{OUT}"
-        raise RunError(f"{what}\nNothing was written. {_choice(found, default)}", changes[0])
-    return [f"warning: this writes ./{OUT}, but {fleet.path} has a fleet in {found}. {_choice(found, default)}"]
+_SOURCE: Final = "built-from.txt"
 
 
-def check_flash_folder(fleet: Fleet) -> list[str]:
-    """Return the warnings for a `fleet flash` without --out. Raises RunError if its boards are in another folder."""
-    default = fleet.path.parent / OUT
-    if (found := _rival(fleet, default)) is None or _has_boards(default):
-        return []
-    if _has_boards(found):
-        what = f"its boards were flashed from {found}, but this command writes {default}"
-        raise RunError(f"{what}\nNothing was written. {_choice(found, default)}", str(fleet.path))
-    return [f"warning: this writes {default}, but {fleet.path} has a fleet in {found}. {_choice(found, default)}"]
+def default_folder(file: Path) -> Path:
+    """Return the folder of a command without --out. Raises RunError if the file's fleet may be in another one."""
+    beside = file.parent / OUT
+    if not _has_boards(beside) and (found := _other_folder(file, beside)):
+        what = f"has a fleet in {found}, but this command would write {beside}, with another key"
+        fix = f"add {quoted('--out', found)} for that fleet, or {quoted('--out', beside)} for a separate one"
+        raise RunError(what, str(file), fix)
+    check_unshared(file, beside)
+    return beside
 
 
-def _choice(found: Path, default: Path) -> str:
-    return f"Add {quoted('--out', found)} for that fleet, or {quoted('--out', default)} for a separate one."
+def check_unshared(file: Path, folder: Path) -> None:
+    """Raise RunError if a folder holds the fleet of another fleet file."""
+    if not is_fleet_folder(folder):
+        return
+    source = _recorded_source(folder) or _likely_source(folder, file)
+    if not source.samefile(file):
+        what = f"would share the key of {source.name}, whose fleet is in {folder}"
+        adopt = quoted("gossamer", "fleet", "build", file, "--out", folder)
+        raise RunError(what, str(file), f"move it to a folder of its own; if it is the same fleet, run `{adopt}` once")
 
 
-def _rival(fleet: Fleet, default: Path) -> Path | None:
-    """Return another folder than `default` that holds the fleet, preferably one with boards."""
-    of_project = [linked_folder(fleet.path.parent, fleet.path.name), fleet.path.parent / OUT]
-    folders = [*of_project, Path(OUT)] if _has_name(Path(OUT), fleet.name) else of_project
-    found = [folder for folder in folders if is_fleet_folder(folder) and folder.resolve() != default.resolve()]
-    return max(found, key=_has_boards, default=None)
+def source_record(file: Path, folder: Path) -> dict[str, bytes]:
+    """Return, by its name, the file that records which fleet file a folder is built from."""
+    path = named_from(folder.resolve(), file.parent.resolve() / file.name)
+    return {_SOURCE: f"{path}\n".encode()}
 
 
-def _has_name(folder: Path, name: str) -> bool:
-    with suppress(GossamerError, OSError):
-        return FleetFolder.read(folder).fleet.name == name
-    return False
+def _other_folder(file: Path, beside: Path) -> Path | None:
+    """Return the --out of the project's last flash, or else ./out, if that is another folder with the file's fleet."""
+    folders = [linked_folder(file.parent, file.name)]
+    if _recorded_source(beside) is None and _may_be_built_from(file, Path(OUT)):
+        folders.append(Path(OUT))
+    return next((one for one in folders if is_fleet_folder(one) and one.resolve() != beside.resolve()), None)
+
+
+def _recorded_source(folder: Path) -> Path | None:
+    """Return the file of a folder's last build, unless that was not recorded, or either has been moved since."""
+    with suppress(OSError, ValueError):
+        if (source := folder / (folder / _SOURCE).read_text("utf-8").strip()).is_file():
+            return source
+    return None
+
+
+def _may_be_built_from(file: Path, folder: Path) -> bool:
+    if source := _recorded_source(folder):
+        return source.samefile(file)
+    copies = [folder / FLEET_FILE, *folder.glob(f"{EARLIER}/*/{FLEET_FILE}")]
+    return any(_values(copy).get("name") == _values(file).get("name") for copy in copies)
+
+
+def _likely_source(folder: Path, file: Path) -> Path:
+    """Return the fleet file that is most like the folder's copy: `file`, or one beside it."""
+    copy = folder / FLEET_FILE
+
+    def likeness(one: Path) -> tuple[bool, float]:
+        lines = (path.read_bytes().splitlines() for path in (one, copy))
+        return _values(one).get("name") == _values(copy).get("name"), SequenceMatcher(None, *lines).ratio()
+
+    others = [one for one in sorted_paths(file.parent.glob("*.toml")) if "fleet" in _values(one)]
+    return max([file, *others], key=likeness) if copy.is_file() else file
+
+
+def _values(file: Path) -> dict[str, Any]:
+    with suppress(OSError, ValueError):
+        return tomllib.loads(file.read_text("utf-8-sig"))
+    return {}
 
 
 def _has_boards(folder: Path) -> bool:

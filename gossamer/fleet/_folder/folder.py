@@ -37,7 +37,8 @@ from gossamer.spec.nn import Network
 
 FORMAT: Final = 2  # in format 1, a section [policy] without `bits` meant 32 bits
 KEY, JOURNAL = "fleet.key", "journal.bin"
-_INFO, _FILE, _IMAGE = "fleet.json", "fleet-file.toml", "experiment.bin"
+FLEET_FILE: Final = "fleet-file.toml"
+_INFO, _IMAGE = "fleet.json", "experiment.bin"
 _GIVE: Final = "name the folder that `gossamer fleet build`, `try` or `watch` wrote"
 _FIND_KEY: Final = "git ignores it, so restore it from a backup, or name the folder that `gossamer fleet build` wrote"
 
@@ -98,7 +99,7 @@ class FleetFolder:
                 raise ValueError(f"it has {len(ids)} ids for {boards} boards")
         except (ValueError, TypeError, KeyError) as error:
             raise RunError(f"is damaged: {error}", str(path / _INFO), "restore it") from error
-        if missing := [name for name in (_FILE, _IMAGE) if not (path / name).is_file()]:
+        if missing := [name for name in (FLEET_FILE, _IMAGE) if not (path / name).is_file()]:
             raise RunError(f"has no {missing[0]}", str(path), "restore it from a copy of the folder")
         image = (path / _IMAGE).read_bytes()
         try:
@@ -108,14 +109,14 @@ class FleetFolder:
             raise RunError(f"is not a fleet image: {error}", str(path / _IMAGE), mend) from error
         config = parse_image(image).config
         known["fifo"] = config["fifo"]
-        fleet = load_stored_fleet(path / _FILE, overrides, known)
+        fleet = load_stored_fleet(path / FLEET_FILE, overrides, known)
         if info["format"] == 1 and fleet.rules.policy.bits != config["bits"]:
-            fleet = load_stored_fleet(path / _FILE, [*overrides, f"policy.bits={config['bits']}"], known)
+            fleet = load_stored_fleet(path / FLEET_FILE, [*overrides, f"policy.bits={config['bits']}"], known)
         return cls(path, fleet, image, boards, ids)
 
     def files(self) -> dict[str, bytes]:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
-        files = {_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
+        files = {FLEET_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
         info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": self.fleet.overrides}
         if self.ids:
             info["ids"] = self.ids
@@ -134,7 +135,7 @@ class FleetFolder:
 
     def changed(self, overrides: Sequence[str]) -> Fleet:
         """Return the fleet with more overrides; no rule file is run. Raises ExperimentError."""
-        return load_stored_fleet(self.path / _FILE, [*self.fleet.overrides, *overrides])
+        return load_stored_fleet(self.path / FLEET_FILE, [*self.fleet.overrides, *overrides])
 
     def key(self) -> bytes:
         """Return the key of the boards' frames. Raises RunError."""

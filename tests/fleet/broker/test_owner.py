@@ -199,7 +199,7 @@ def test_mistakes_are_told_before_anything_is_written(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    assert main(["fleet", "build", str(file)]) == 0
+    assert main(["fleet", "build", str(file), "-o", "out"]) == 0
     assert main(["fleet", *words, "out", "--broker", "no address"]) == 2
     assert says in capfd.readouterr().err and [path.name for path in tmp_path.iterdir()] == ["out"]
 

@@ -34,7 +34,7 @@ def _built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: Said) -> None
 
 
 def build(*words: str) -> int:
-    return main(["fleet", "build", "fleet/fleet.toml", *words])
+    return main(["fleet", "build", "fleet/fleet.toml", "-o", "out", *words])
 
 
 def contents(folder: Path = OUT) -> dict[str, bytes]:
@@ -221,7 +221,7 @@ main(sys.argv[2:])
     ("name", "words"),
     [
         ("new/identity-0.bin", ["fleet", "build", "fleet/fleet.toml", "-o", "new"]),
-        ("earlier/1/fleet.key", ["fleet", "build", "fleet/fleet.toml", "--set=train.lr=0.04"]),
+        ("earlier/1/fleet.key", ["fleet", "build", "fleet/fleet.toml", "-o", "out", "--set=train.lr=0.04"]),
         ("nodes/identity-0.bin", ["board", "build", TINY, "--target", "esp_idf", "-o", "nodes"]),
         ("keys/*.key", ["board", "build", TINY, "--target", "esp_idf", "-o", "nodes"]),
     ],

@@ -339,34 +339,24 @@ def test_a_board_that_has_lost_its_network_settings_is_not_left_alone_in_silence
 
 
 @long
-def test_a_new_key_in_a_folder_without_boards_names_the_right_one(board: Board) -> None:
-    board.run("build", WASHER)
-    said = board.run("build", WASHER, "--out=out", "--new-key")
-    assert mentions(said.splitlines(), "warning", "keep their key", f"--out {OUT}")
-    assert "keep their key" not in board.run("build", WASHER, "--out", str(OUT), "--new-key")
-
-
-@long
 def test_a_second_fleet_does_not_block_the_projects_own_folder(board: Board, monkeypatch: pytest.MonkeyPatch) -> None:
     board.run("flash", WASHER, "--out=garage", "--yes")
     key = (OUT / "fleet.key").read_bytes()
     monkeypatch.chdir("washer")
-    assert mentions(board.run("build", "fleet.toml", "--new-key").splitlines(), "warning", "--out ../garage")
+    board.run("build", "fleet.toml", "--new-key")
     assert Path("out/fleet.key").read_bytes() != key
 
 
 @long
-def test_options_for_an_existing_fleet_do_not_start_a_second_one(board: Board) -> None:
+def test_a_build_and_a_flash_use_one_folder(board: Board) -> None:
     key = (OUT / "fleet.key").read_bytes()
-    for option in "--new-key", "--rescale", "--flash-mb=8", "--replace":
-        assert f"--out {OUT}" in board.run("build", WASHER, option, code=2)
-    assert not Path("out").exists()
-    assert mentions(board.run("build", WASHER).splitlines(), "warning", f"--out {OUT}")
-    assert Path("out/fleet.key").read_bytes() != key
-    board.run("build", WASHER, "--new-key", code=2)
-    assert "warning: this" not in board.run("flash", WASHER)
     assert "revokes nothing" in board.run("build", WASHER, "--new-key", "--out=typo")
-    assert (OUT / "fleet.key").read_bytes() == key
+    board.run("build", WASHER, "--new-key")
+    assert not Path("out").exists() and (OUT / "fleet.key").read_bytes() != key
+    shutil.copy(WASHER, "washer/other.toml")
+    assert "would share the key of fleet.toml" in board.run("flash", "washer/other.toml", code=2)
+    board.run("flash", WASHER)
+    assert board.is_taught
 
 
 @long

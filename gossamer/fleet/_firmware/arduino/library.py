@@ -22,6 +22,7 @@ from gossamer.fleet._firmware.arduino.texts import EXAMPLE, PLATFORM, library_te
 from gossamer.fleet._firmware.build import build_folder
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._firmware.receivers import receiver_warnings
+from gossamer.fleet._folder.default_folder import check_unshared
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet._folder.sample_privacy import ignore_samples, samples_block_of, tracking_warning
 from gossamer.fleet._image.memory import check_backbone, check_fit
@@ -55,6 +56,7 @@ def write_fleet_library(
     built = linked_folder(fleet.path.parent, fleet.path.name)
     if folder.resolve() == built.resolve():
         raise RunError("is the fleet's own folder", str(folder), f"name another for the library, such as lib/{name}")
+    check_unshared(fleet.path, built)
     if is_fleet_folder(built) and not new_key:
         fix = "restore it and owner.key, which git ignores, or add --new-key and upload to every board again"
         read_fleet_key(built, fix)
