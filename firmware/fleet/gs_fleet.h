@@ -28,12 +28,22 @@ static inline size_t gs_notes_fragments_bytes(const gs_reassembly_t *held)
     return (size_t)(held->bytes - (const uint8_t *)held->places) + held->count * held->place_bytes;
 }
 
+/* The bytes of a frame whose payload had `len` before it was encrypted. */
+#define GS_SEALED_FRAME_BYTES(len) (GS_HEADER_BYTES + GS_SEAL_BYTES + (len) + GS_TAG_BYTES)
+
+/* Return the bytes of the longest frame that a port must be able to receive. A node fills its frames up to `mtu`, and
+   encryption adds to that. */
+static inline uint32_t gs_fleet_frame_bytes(const gs_config_t *config)
+{
+    return config->mtu + GS_SEAL_BYTES;
+}
+
 #define GS_AEAD_AAD_BYTES 3u
 
 /* One run of AES-256-GCM. `len` counts the plaintext; the ciphertext is followed by its tag of GS_AEAD_TAG_BYTES. */
 typedef struct {
     bool opens;           /* decrypt and check; otherwise encrypt */
-    const uint8_t *key;   /* GS_KEY_BYTES; the same in all calls */
+    const uint8_t *key;   /* GS_KEY_BYTES */
     const uint8_t *nonce; /* GS_AEAD_NONCE_BYTES */
     const uint8_t *aad;   /* GS_AEAD_AAD_BYTES, which are authenticated but not encrypted */
     const uint8_t *in;
@@ -69,7 +79,7 @@ typedef struct {
     uint8_t nonce[GS_NONCE_BYTES]; /* as gs_port_t has it */
     const gs_rules_t *rules;       /* likewise */
     const gs_backbone_t *backbone; /* NULL: the program has none */
-    /* Run the platform's cipher, in the learning task; returns whether it succeeded. NULL: no samples can be shared. */
+    /* Run the platform's cipher, in the learning task; returns whether it succeeded. NULL: nothing can be shared. */
     bool (*aead)(void *ctx, const gs_aead_t *job);
     void *fast; /* as gs_port_t has it, where the board's memory is in PSRAM */
     size_t fast_bytes;
@@ -190,7 +200,8 @@ struct gs_fleet {
     gs_asking_t *asking; /* NULL: the board asks nobody */
     uint32_t used_until; /* the greatest number of a data frame that a neighbour remembers of this board */
 
-    uint32_t sealed; /* the counter of a network's last encrypted message, whether a question or part of a burst */
+    uint32_t sealed;       /* the counter of the last encrypted message; 0 before the first of this start */
+    uint32_t sealed_until; /* Counters up to this one are reserved. */
 
     gs_signals_t signals;
     gs_fleet_outputs_t *outputs; /* NULL if no output is shared or restored */

@@ -190,13 +190,13 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->rows = parts[PART_ROWS] ? at[PART_ROWS] : NULL;
     fleet->guess = fleet->percent = -1;
     fleet->asked_for = GS_ASK_CHAPTER;
+    derive_key(&fleet->fleet, key, data_key);
+    gs_hmac_init(&fleet->key, data_key, sizeof data_key);
     gs_fleet_open_gossip(fleet, at[PART_GOSSIP]);
     gs_signals_open(fleet, at[PART_OUTPUTS]);
     if (gs_fleet_open_sensing(fleet, at[PART_SENSING])) {
         return GS_ERR_CONFIG;
     }
-    derive_key(&fleet->fleet, key, data_key);
-    gs_hmac_init(&fleet->key, data_key, sizeof data_key);
     if (GS_USES_ASKING) {
         gs_asking_open(fleet, at[PART_ASKING]);
     }

@@ -12,6 +12,7 @@ from dataclasses import dataclass, fields, replace
 from typing import Final, Literal
 
 from gossamer.experiment._measurements import Measurements
+from gossamer.spec.constants import SEAL_BYTES
 
 NodeLink = Literal["a serial line", "MQTT", "MQTT with TLS"]
 
@@ -134,7 +135,8 @@ def fleet_room(
     left_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes + more_block_bytes
     if link is not None:
         buffers = replace(buffers or NodeBuffers(), kept_messages=0)  # A fleet repeats its messages by itself.
-        heap_bytes = _heap_beside_broker(link, mtu_bytes, static_bytes + _SENSING_BYTES, buffers) + more_heap_bytes
+        longest_bytes = mtu_bytes + SEAL_BYTES
+        heap_bytes = _heap_beside_broker(link, longest_bytes, static_bytes + _SENSING_BYTES, buffers) + more_heap_bytes
         left_bytes = min(left_bytes, heap_bytes // 1000 * 1000)
     return FleetRoom(max(left_bytes, 0), max(left_bytes + _DOUBT_BYTES, 0))
 

@@ -25,7 +25,7 @@ static void gs_bursts_check(const gs_fleet_t *fleet)
     const gs_result_t *result = &bursts->stored.result;
     CHECK(bursts->phase != GS_BURST_SAVING);
     CHECK(bursts->joined <= bursts->call.number);
-    CHECK(fleet->sealed <= bursts->stored.reserved);
+    CHECK(fleet->sealed <= fleet->sealed_until);
     if (gs_bursts_is_member(bursts)) {
         check_member(fleet, bursts);
     }

@@ -220,7 +220,10 @@ static void on_send(void *ctx, const uint8_t *bytes, size_t len)
     }
     from->sent_bytes += (uint32_t)len;
     const bool is_data = bytes[1] >= GS_DATA_TYPE_MIN;
-    CHECK(len <= FRAME_BYTES && (!is_data || len <= from->fleet.config->mtu));
+    const gs_config_t *config = from->fleet.config;
+    const bool may_grow = bytes[1] == GS_MESSAGE_OUTPUTS || (from->fleet.learner->trains && !config->bursts.rounds);
+    const uint32_t longest = config->mtu + (may_grow ? GS_SEAL_BYTES : 0);
+    CHECK(len <= FRAME_BYTES && (!is_data || len <= longest));
     data_frames += is_data;
     if (is_data && (!caught_type || bytes[1] == caught_type)) {
         frame_t **copy = &caught[caught_count < CAUGHT ? caught_count++ : draw(CAUGHT)];

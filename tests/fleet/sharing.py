@@ -23,6 +23,7 @@ from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
 
 HERE = Path(__file__).parent
+ENVELOPE_BYTES = 11  # before a sealed message (SPEC.md 15.14), which the cipher of sharing.c leaves readable
 Sample = tuple[int, bytes]  # label and features
 FLEET = """
 name = "sharing"

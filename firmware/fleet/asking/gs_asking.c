@@ -52,7 +52,6 @@ struct gs_asking {
     /* Of the task that learns. */
     uint32_t told[ASKING_COUNTS];
     uint32_t told_ms;
-    uint8_t key[GS_SHA256_BYTES];
     gs_reassembly_t fragments;
     float *scratch;
     uint8_t *question; /* a message */
@@ -147,7 +146,6 @@ void gs_asking_open(gs_fleet_t *fleet, void *memory)
     asking->frame = at[A_FRAME];
     gs_reassembly_init(&asking->fragments, at[A_PLACES], at[A_HELD], longest_sealed_bytes(config),
                        asking_places(config));
-    gs_seal_derive_key(fleet, asking->key);
     fleet->around.pinned = (uint16_t)asking->voters.count;
     fleet->asking = asking;
 }
@@ -347,12 +345,8 @@ static void send_sealed(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint
 {
     gs_asking_t *asking = fleet->asking;
     const gs_frame_t way = {.type = type, .src = fleet->id, .dst = to};
-    const bool is_sealed = fleet->sealed < UINT32_MAX &&
-                           gs_seal_close(fleet, asking->key, &way, ++fleet->sealed, message, len, asking->sealed);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
-    if (is_sealed) {
-        gs_seal_send(fleet, way, asking->sealed, (uint32_t)(len + GS_SEAL_BYTES), asking->frame);
-    }
+    const size_t bytes = gs_seal_close(fleet, &fleet->key, &way, message, len, asking->sealed);
+    gs_seal_send_fragments(fleet, way, asking->sealed, bytes, asking->frame);
 }
 
 /* Write this board's answer to asking->question, which the start with that nonce has asked; returns its bytes. */
@@ -401,9 +395,9 @@ static void hear_sealed(gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t 
     const size_t question_bytes = QUESTION_HEAD_BYTES + fleet->config->row_bytes;
     if (way->type == GS_MESSAGE_ANSWER) {
         const size_t most = longest_answer_bytes(fleet->config);
-        hear_answer(fleet, way->src, gs_seal_open(fleet, asking->key, way, sealed, len, asking->answer, most));
+        hear_answer(fleet, way->src, gs_seal_open(fleet, &fleet->key, way, sealed, len, asking->answer, most));
     } else if (fleet->id < asking->voters.count &&
-               gs_seal_open(fleet, asking->key, way, sealed, len, asking->question, question_bytes) == question_bytes) {
+               gs_seal_open(fleet, &fleet->key, way, sealed, len, asking->question, question_bytes) == question_bytes) {
         send_sealed(fleet, GS_MESSAGE_ANSWER, way->src, asking->answer, write_answer(fleet, sealed + 1));
     }
 }

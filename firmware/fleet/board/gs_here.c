@@ -39,9 +39,10 @@ static size_t write_digests(gs_fleet_t *fleet, uint8_t *payload)
 static size_t send_here(void *ctx)
 {
     gs_fleet_t *fleet = ctx;
-    uint8_t payload[HERE_DIGESTS_END + GS_GREETING_BYTES + CUE_BYTES];
+    uint8_t packed[GS_HEADER_BYTES + HERE_DIGESTS_END + GS_GREETING_BYTES + CUE_BYTES + GS_TAG_BYTES];
+    uint8_t *payload = packed + GS_HEADER_BYTES;
     const uint16_t cue_ms = gs_signals_cue_ms(fleet);
-    gs_store_u32(payload + 4 * FORMAT, GS_FLEET_VERSION);
+    gs_store_u32(payload + 4 * FORMAT, GS_HERE_VERSION);
     gs_store_u32(payload + 4 * IMAGE_CRC, fleet->config->image_crc);
     gs_store_u32(payload + 4 * ROUNDS, fleet->round);
     gs_store_u32(payload + 4 * SAMPLES, fleet->samples);
@@ -58,7 +59,8 @@ static size_t send_here(void *ctx)
         gs_store_u16(payload + len, cue_ms);
         len += CUE_BYTES;
     }
-    gs_fleet_publish(fleet, GS_MESSAGE_HELLO, payload, len);
+    const gs_frame_t here = gs_fleet_next_frame(fleet, GS_MESSAGE_HELLO, GS_COORDINATOR, payload, len);
+    fleet->port.send(fleet->port.ctx, packed, gs_wire_pack(&here, &fleet->key, packed));
     gs_around_note_own_greeting(&fleet->around);
     return GS_HEADER_BYTES + len + GS_TAG_BYTES;
 }
@@ -92,6 +94,7 @@ void gs_fleet_open_gossip(gs_fleet_t *fleet, gs_gossip_t *gossip)
                                    .greet = send_here,
                                    .neighbours = neighbours_for_gossip,
                                    .around = &fleet->around,
+                                   .key = &fleet->key,
                                    .is_confined = fleet->fleet.links > 0 || fleet->fleet.peers == 0};
     fleet->gossip = gossip;
     gs_gossip_open(gossip, &host, gs_crc32(fleet->id, fleet->port.nonce, GS_NONCE_BYTES));
@@ -144,11 +147,10 @@ static size_t find_learner_words(const gs_frame_t *here, const uint8_t **words)
     return (here->len - at) / 4 * 4;
 }
 
-/* Whether this board can work with the sender of a greeting. Releases before 0.21.0 have the same word FORMAT as later
-   ones, so they show only by a missing digest or by the learner's words. */
+/* Whether this board can work with the sender of a greeting. One with the policy `local` has no digest. */
 static bool is_compatible(const gs_fleet_t *fleet, const gs_frame_t *here)
 {
-    if (gs_load_u32(here->payload + 4 * FORMAT) != GS_FLEET_VERSION) {
+    if (gs_load_u32(here->payload + 4 * FORMAT) != GS_HERE_VERSION) {
         return false;
     }
     if (gs_gossip_digest(fleet->gossip, GS_TOPIC_LEARNER) != 0 && read_digest(here, GS_TOPIC_LEARNER) == 0) {

@@ -85,7 +85,7 @@ static void log_troubles(const gs_fleet_t *fleet, uint32_t before, uint32_t now)
         {GS_TROUBLE_MOVED,
          "the sensor has turned or fallen off, so nothing is learned from it; put it back, or let the board forget",
          "the sensor is in its place again"},
-        {GS_TROUBLE_CIPHER, "AES-GCM is missing or fails, so no samples are shared; enable it in Mbed TLS",
+        {GS_TROUBLE_CIPHER, "AES-GCM is missing or fails, so nothing is shared; enable it in Mbed TLS",
          "AES-GCM works again"},
         {GS_TROUBLE_STRANGER,
          "a board of another fleet, or with another model or speech model, is ignored, and both keep their samples; "

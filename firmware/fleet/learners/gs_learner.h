@@ -46,8 +46,6 @@ typedef struct gs_learner {
     /* Behind the guard: what gossamer.h says. */
     gossamer_err_t (*forget)(gs_fleet_t *fleet, uint16_t board);
     gossamer_err_t (*normal)(gs_fleet_t *fleet, uint32_t for_ms);
-    /* In the learning task: encrypt a piece of a note for the owner. Returns the bytes of `out`; 0: it is not to be sent. */
-    size_t (*seal)(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
     /* In the learning task, before a restart: write what is only in RAM. Returns false if it must do more work first. */
     bool (*save)(gs_fleet_t *fleet);
 

@@ -3,10 +3,12 @@
    Every frame has all of its sender's commands, so any later frame makes up for a lost one. It also says what the receiver's
    clock showed, at least, when it was sent. The receiver thereby knows the frame's greatest possible age without a round trip,
    and can refuse one that was recorded or held back without storing anything. */
+#include "../services/gs_seal.h"
 #include "../services/gs_services.h"
 #include "gs_crc.h"
 #include "gs_outputs.h"
 
+#define OUTPUTS_MESSAGE_BYTES (GS_OUTPUTS_HEAD_BYTES + GS_ACTIONS_MAX * GS_OUTPUTS_ROW_BYTES) /* at most */
 #define CLOCK_DRIFT_MS 100u /* by which an estimate of this board's clock may be ahead */
 
 enum { OUTPUTS_OFFER = 1, OUTPUTS_REPLY, OUTPUTS_CHALLENGE };
@@ -80,8 +82,8 @@ static gs_output_t *next_shared(gs_fleet_outputs_t *outputs, gs_output_t *output
 /* Returns the bytes of the frame. */
 static size_t send_commands(gs_fleet_t *fleet, uint8_t kind, uint16_t to, const gs_peer_clock_t *clock)
 {
-    uint8_t payload[GS_OUTPUTS_HEAD_BYTES + GS_ACTIONS_MAX * GS_OUTPUTS_ROW_BYTES] = {kind};
-    uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+    uint8_t payload[OUTPUTS_MESSAGE_BYTES] = {kind};
+    uint8_t packed[GS_SEALED_FRAME_BYTES(sizeof payload)];
     uint8_t *row = payload + GS_OUTPUTS_HEAD_BYTES;
     gs_fleet_enter(fleet);
     const uint32_t now_ms = gs_fleet_now(fleet);
@@ -96,16 +98,8 @@ static size_t send_commands(gs_fleet_t *fleet, uint8_t kind, uint16_t to, const 
     gs_store_u32(payload + OUTPUTS_AT_SENDER + GS_NONCE_BYTES, now_ms);
     memcpy(payload + OUTPUTS_AT_RECEIVER, clock->nonce, GS_NONCE_BYTES);
     gs_store_u32(payload + OUTPUTS_AT_RECEIVER + GS_NONCE_BYTES, now_ms + clock->ahead_ms);
-    const gs_frame_t frame = {.type = GS_MESSAGE_OUTPUTS,
-                              .src = fleet->id,
-                              .dst = to,
-                              .seq = ++fleet->published,
-                              .fragments = 1,
-                              .len = (uint32_t)(row - payload),
-                              .payload = payload};
-    const size_t len = gs_wire_pack(&frame, &fleet->key, packed);
-    fleet->port.send(fleet->port.ctx, packed, len);
-    return len;
+    const gs_frame_t frame = gs_fleet_next_frame(fleet, GS_MESSAGE_OUTPUTS, to, payload, (size_t)(row - payload));
+    return gs_seal_send_frame(fleet, &fleet->key, frame, packed);
 }
 
 static size_t offer_commands(void *owner, uint16_t to)
@@ -166,7 +160,7 @@ static gs_command_t command_in(const uint8_t *row, uint32_t sent_ms)
 static bool is_well_formed(const gs_fleet_t *fleet, const gs_frame_t *frame)
 {
     if (frame->len < GS_OUTPUTS_HEAD_BYTES || (frame->len - GS_OUTPUTS_HEAD_BYTES) % GS_OUTPUTS_ROW_BYTES != 0 ||
-        rows_in(frame) > GS_ACTIONS_MAX || frame->payload[0] < OUTPUTS_OFFER || frame->payload[0] > OUTPUTS_CHALLENGE) {
+        frame->payload[0] < OUTPUTS_OFFER || frame->payload[0] > OUTPUTS_CHALLENGE) {
         return false;
     }
     for (uint32_t at = GS_OUTPUTS_HEAD_BYTES; at < frame->len; at += GS_OUTPUTS_ROW_BYTES) {
@@ -225,8 +219,10 @@ static void take_commands(gs_fleet_t *fleet, const gs_frame_t *frame, const gs_p
 void gs_outputs_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
+    uint8_t message[OUTPUTS_MESSAGE_BYTES];
     if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.src == fleet->id ||
-        frame.src == GS_COORDINATOR || !is_well_formed(fleet, &frame)) {
+        frame.src == GS_COORDINATOR || !gs_seal_open_frame(fleet, &fleet->key, &frame, message, sizeof message) ||
+        !is_well_formed(fleet, &frame)) {
         return;
     }
     const uint8_t kind = frame.payload[0];

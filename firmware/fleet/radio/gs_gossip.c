@@ -1,5 +1,7 @@
 #include "gs_gossip.h"
 
+#include "gs_bytes.h"
+
 #define GOSSIP_GREETING_MS 500u /* the first interval between greetings */
 #define GOSSIP_LATE_MS 1000u    /* by which a greeting at rest is put off */
 #define GOSSIP_LOOK_MS 1000u    /* between two looks at who is still there */
@@ -288,7 +290,18 @@ static void gossip_send_greeting(gs_gossip_t *gossip)
 uint32_t gs_gossip_digest(const gs_gossip_t *gossip, gs_topic_number_t number)
 {
     const gs_topic_t *topic = gossip->topics[number];
-    return topic && topic->kind->greeting_ms > 0 ? topic->digest | 1u : 0;
+    return topic && topic->kind->greeting_ms > 0 ? topic->keyed_digest | 1u : 0;
+}
+
+/* Greetings are not encrypted, and a CRC would give away a small state, such as one short row or a command. */
+static void topic_set_digest(gs_topic_t *topic, uint32_t digest)
+{
+    uint8_t message[5] = {'d'}; /* No frame, and no purpose of a derived key, has this length. */
+    uint8_t tag[GS_SHA256_BYTES];
+    gs_store_u32(message + 1, digest);
+    gs_hmac(topic->gossip->host.key, message, sizeof message, tag);
+    topic->digest = digest;
+    topic->keyed_digest = gs_load_u32(tag);
 }
 
 void gs_topic_update(gs_topic_t *topic, uint32_t digest)
@@ -296,7 +309,7 @@ void gs_topic_update(gs_topic_t *topic, uint32_t digest)
     if (digest == topic->digest) {
         return;
     }
-    topic->digest = digest;
+    topic_set_digest(topic, digest);
     topic->witnesses_count = 0;
     for (gs_contact_t *contact = topic->contacts; contact < topic->contacts + topic->count; ++contact) {
         contact->difference = 0; /* This may be the very change that its greeting showed. The next one will tell. */
@@ -481,6 +494,7 @@ void gs_topic_open(gs_topic_t *topic, gs_gossip_t *gossip, gs_topic_number_t num
     topic->kind = kind;
     topic->owner = owner;
     topic->checked_ms = gossip_now(gossip);
+    topic_set_digest(topic, 0);
     gossip->topics[number] = topic;
     if (kind->greeting_ms > 0) {
         gs_gossip_restart_greetings(gossip); /* Otherwise one lost greeting would leave this board out for a minute. */

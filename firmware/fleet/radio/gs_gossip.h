@@ -18,6 +18,7 @@
 
 #include "gs_airtime.h"
 #include "gs_around.h"
+#include "gs_sha256.h"
 #include "gs_trickle.h"
 
 #define GS_GOSSIP_CONTACTS GS_AROUND_MAX
@@ -69,6 +70,7 @@ typedef struct {
     const gs_topic_kind_t *kind;
     void *owner;
     uint32_t digest;
+    uint32_t keyed_digest; /* for greetings */
     uint32_t checked_ms;
     uint32_t checks;                         /* so far; they go to the contacts in turn */
     uint32_t doubted_ms;                     /* when a board was last told because of a doubt */
@@ -87,6 +89,7 @@ typedef struct {
     /* Write the neighbours, of which there are at most GS_GOSSIP_CONTACTS, and return how many. */
     uint32_t (*neighbours)(void *ctx, uint16_t *ids);
     const gs_around_t *around;
+    const gs_hmac_key_t *key;
     bool is_confined; /* The learner may only talk to the neighbours. */
 } gs_gossip_host_t;
 

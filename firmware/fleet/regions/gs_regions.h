@@ -47,7 +47,6 @@ struct gs_regions {
     uint32_t reviewed_position; /* in the samples' log */
     uint32_t unsaved;           /* A bit for each slot of the table. */
     uint32_t saved_sequence;    /* of the log, when the oldest record that counts was written */
-    uint32_t reserved;          /* Where the learner does not encrypt, no message has had a greater counter. */
     uint32_t next_to_send;
     bool is_shared;
     bool has_warned_of_table;
@@ -96,7 +95,7 @@ void gs_regions_take(gs_fleet_t *fleet, const gs_region_t *region);
 
 void gs_regions_restore(gs_fleet_t *fleet);
 
-/* Store `local`, `founders` and `reserved`. */
+/* Store `local` and `founders`. */
 void gs_regions_save_local(gs_fleet_t *fleet);
 
 /* Store what has changed, and what the log would soon drop. */

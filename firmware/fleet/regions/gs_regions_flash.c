@@ -10,7 +10,7 @@
 typedef struct {
     uint32_t front_crc; /* A region means nothing with another scaling. */
     uint32_t sequence;  /* of the log, when this was written */
-    uint32_t reserved;
+    uint32_t unused;
     gs_region_t region;
     uint32_t founders[GS_REGION_BOXES]; /* These are zeros in another board's region. */
 } regions_record_t;
@@ -32,7 +32,6 @@ static void regions_read_record(void *ctx, uint8_t kind, const uint8_t *data, si
         return;
     }
     memcpy(&record, data, len);
-    regions->reserved = record.reserved;
     if (record.front_crc != reader->front_crc || record.region.count > GS_REGION_BOXES) {
         return;
     }
@@ -61,15 +60,12 @@ void gs_regions_restore(gs_fleet_t *fleet)
 
 static void regions_write_record(gs_fleet_t *fleet, uint8_t kind, const gs_region_t *region)
 {
-    regions_record_t record = {.front_crc = gs_update_front_crc(fleet),
-                               .sequence = gs_fleet_samples_log(fleet)->sequence,
-                               .reserved = fleet->regions->reserved,
-                               .region = *region};
+    regions_record_t record = {
+        .front_crc = gs_update_front_crc(fleet), .sequence = gs_fleet_samples_log(fleet)->sequence, .region = *region};
     if (kind == RECORD_LOCAL_REGION) {
         memcpy(record.founders, fleet->regions->founders, sizeof record.founders);
     }
-    const bool has_content = region->version > 0 || (kind == RECORD_LOCAL_REGION && record.reserved > 0);
-    if (has_content && !gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record)) {
+    if (region->version > 0 && !gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record)) {
         gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
     }
 }

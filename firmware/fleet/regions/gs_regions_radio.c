@@ -7,9 +7,8 @@
 enum { REGIONS_OFFER = 1, REGIONS_REPLY, REGIONS_REGION }; /* the first byte of a message */
 
 #define REGIONS_MESSAGE_BYTES (1u + GS_REGION_BYTES)
-#define REGIONS_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + REGIONS_MESSAGE_BYTES + GS_TAG_BYTES)
+#define REGIONS_FRAME_BYTES GS_SEALED_FRAME_BYTES(REGIONS_MESSAGE_BYTES)
 #define REGIONS_AT_ONCE 3u
-#define REGIONS_COUNTERS 65536u /* reserved at once */
 
 _Static_assert(4 * GS_REGIONS_MAX <= GS_REGION_BYTES, "a list is no longer than a region");
 
@@ -20,41 +19,12 @@ static uint32_t region_crc(const gs_region_t *region)
 
 /* --- sending ---------------------------------------------------------------------------------------------------- */
 
-/* Counters are reserved in flash, so that a nonce stays unique even if two starts draw the same random number. */
-static void regions_reserve_counters(gs_fleet_t *fleet)
-{
-    if (fleet->sealed >= fleet->regions->reserved && fleet->sealed < UINT32_MAX) {
-        fleet->regions->reserved =
-            fleet->sealed < UINT32_MAX - REGIONS_COUNTERS ? fleet->sealed + REGIONS_COUNTERS : UINT32_MAX;
-        gs_regions_save_local(fleet);
-    }
-}
-
-/* A learner that encrypts owns the counter of the cipher's nonces. It seals for the whole fleet, as it does for the owner. */
-static size_t regions_seal(gs_fleet_t *fleet, const uint8_t *message, size_t len, uint8_t *out)
-{
-    if (fleet->learner->seal) {
-        return fleet->learner->seal(fleet, GS_MESSAGE_REGIONS, message, len, out);
-    }
-    const gs_frame_t way = {.type = GS_MESSAGE_REGIONS, .src = fleet->id, .dst = GS_COORDINATOR};
-    uint8_t key[GS_SHA256_BYTES];
-    gs_seal_derive_key(fleet, key);
-    regions_reserve_counters(fleet);
-    const bool is_sealed =
-        fleet->sealed < UINT32_MAX && gs_seal_close(fleet, key, &way, ++fleet->sealed, message, len, out);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
-    return is_sealed ? len + GS_SEAL_BYTES : 0;
-}
-
 /* Returns the bytes of the frame. */
 static size_t regions_send(gs_fleet_t *fleet, uint16_t to, const uint8_t *message, size_t len)
 {
-    uint8_t sealed[GS_SEAL_BYTES + REGIONS_MESSAGE_BYTES];
     uint8_t packed[REGIONS_FRAME_BYTES];
-    const size_t bytes = regions_seal(fleet, message, len, sealed);
-    gs_seal_send(fleet, (gs_frame_t){.type = GS_MESSAGE_REGIONS, .src = fleet->id, .dst = to}, sealed, (uint32_t)bytes,
-                 packed);
-    return GS_HEADER_BYTES + bytes + GS_TAG_BYTES;
+    const gs_frame_t frame = gs_fleet_next_frame(fleet, GS_MESSAGE_REGIONS, to, message, len);
+    return gs_seal_send_frame(fleet, &fleet->key, frame, packed);
 }
 
 static size_t regions_send_list(gs_fleet_t *fleet, uint16_t to, uint8_t kind)
@@ -96,7 +66,6 @@ void gs_regions_open_radio(gs_fleet_t *fleet)
         !fleet->learner->hear || (fleet->learner->trains && fleet->config->policy == GS_POLICY_LOCAL);
     regions->is_shared = !learns_alone && !fleet->outputs && fleet->config->mtu >= REGIONS_FRAME_BYTES;
     if (regions->is_shared) {
-        fleet->sealed = regions->reserved;
         gs_topic_open(&regions->topic, fleet->gossip, GS_TOPIC_REGIONS, &regions_topic, fleet);
         gs_regions_report(fleet);
     }
@@ -154,11 +123,8 @@ void gs_regions_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
         frame.dst != fleet->id || frame.src == fleet->id || frame.src == GS_COORDINATOR) {
         return;
     }
-    const gs_frame_t way = {.type = frame.type, .src = frame.src, .dst = GS_COORDINATOR};
-    uint8_t key[GS_SHA256_BYTES];
     uint8_t message[REGIONS_MESSAGE_BYTES];
-    gs_seal_derive_key(fleet, key);
-    const size_t opened = gs_seal_open(fleet, key, &way, frame.payload, frame.len, message, sizeof message);
+    const size_t opened = gs_seal_open(fleet, &fleet->key, &frame, frame.payload, frame.len, message, sizeof message);
     if (opened == sizeof message && message[0] == REGIONS_REGION) {
         gs_region_t region;
         memcpy(&region, message + 1, sizeof region);

@@ -2,6 +2,7 @@
    they stand in memory: like checkpoints, notes are for little-endian processors. */
 #include "gs_crc.h"
 #include "gs_own_rules.h"
+#include "gs_seal.h"
 #include "gs_services.h"
 
 #define PIECE_HEAD_BYTES \
@@ -13,14 +14,9 @@
 
 static void send_piece(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len)
 {
-    uint8_t sealed[GS_PIECE_BYTES + GS_SEAL_BYTES];
-    if (fleet->learner->seal) {
-        len = fleet->learner->seal(fleet, type, piece, len, sealed);
-        piece = sealed;
-    }
-    if (len > 0) {
-        gs_fleet_publish(fleet, type, piece, len);
-    }
+    uint8_t packed[GS_SEALED_FRAME_BYTES(GS_PIECE_BYTES)];
+    const gs_frame_t frame = gs_fleet_next_frame(fleet, type, GS_COORDINATOR, piece, len);
+    (void)gs_seal_send_frame(fleet, &fleet->key, frame, packed);
 }
 
 static void put(gs_fleet_t *fleet, uint8_t type, uint8_t kind, const uint8_t *data, size_t len)

@@ -1,4 +1,4 @@
-/* The guard, the troubles, the log, and frames for everybody. */
+/* The guard, the troubles, the log, and the numbers of frames. */
 #include "gs_services.h"
 
 void gs_fleet_enter(const gs_fleet_t *fleet)
@@ -48,18 +48,16 @@ void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uin
     gs_fleet_log(fleet, text);
 }
 
-void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len)
+gs_frame_t gs_fleet_next_frame(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint8_t *payload, size_t len)
 {
-    uint8_t bytes[GS_HEADER_BYTES + GS_PIECE_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES];
-    const gs_frame_t frame = {.type = type,
-                              .src = fleet->id,
-                              .dst = GS_COORDINATOR,
-                              .round = fleet->round,
-                              .seq = ++fleet->published,
-                              .fragments = 1,
-                              .len = (uint32_t)len,
-                              .payload = payload};
-    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &fleet->key, bytes));
+    return (gs_frame_t){.type = type,
+                        .src = fleet->id,
+                        .dst = to,
+                        .round = to == GS_COORDINATOR ? fleet->round : 0,
+                        .seq = ++fleet->published,
+                        .fragments = 1,
+                        .len = (uint32_t)len,
+                        .payload = payload};
 }
 
 void gs_fleet_greet(gs_fleet_t *fleet)

@@ -40,8 +40,8 @@ void gs_fleet_set_trouble(gs_fleet_t *fleet, uint32_t trouble, bool is_so);
 /* Log a text with a number in the place of each '#', or an ordinal such as "2nd" in that of each '@'. */
 void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second);
 
-/* Send a frame that is for no board in particular: HERE, or one for the owner. `len` is that of a sealed piece at most. */
-void gs_fleet_publish(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, size_t len);
+/* Return a message of one frame with this board's next number. HERE and the owner's messages go to GS_COORDINATOR. */
+gs_frame_t gs_fleet_next_frame(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint8_t *payload, size_t len);
 
 /* --- gs_neighbours.c ---------------------------------------------------------------------------------------------- */
 
@@ -78,6 +78,10 @@ uint32_t gs_fleet_count_copies(const gs_fleet_t *fleet, const gs_sample_t *sampl
 
 /* Between two pieces of the learner's work: add a record to that log, and return whether it is stored. */
 bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+
+/* Read or raise the greatest counter of the cipher that is reserved in that log. */
+uint32_t gs_fleet_reserved_counters(const gs_fleet_t *fleet);
+void gs_fleet_reserve_counters(gs_fleet_t *fleet, uint32_t until);
 
 /* --- gs_notes.c --------------------------------------------------------------------------------------------------- */
 

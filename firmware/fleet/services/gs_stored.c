@@ -58,3 +58,17 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
     gs_ledger_store_record(ledger, kind, data, len);
     return ledger->is_mounted;
 }
+
+uint32_t gs_fleet_reserved_counters(const gs_fleet_t *fleet)
+{
+    return ledger_of(fleet) ? ledger_of(fleet)->stamp.reserved : fleet->keep.reserved;
+}
+
+void gs_fleet_reserve_counters(gs_fleet_t *fleet, uint32_t until)
+{
+    if (ledger_of(fleet)) {
+        gs_ledger_reserve(ledger_of(fleet), until);
+    } else {
+        gs_keep_reserve(&fleet->keep, until);
+    }
+}

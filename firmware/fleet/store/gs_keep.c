@@ -7,6 +7,7 @@
 #define RECORD_NOTE 2u
 #define RECORD_STAMP 3u
 #define RECORD_CLASS 4u
+#define RECORD_COUNTERS 5u
 #define RECORD_HEAD_BYTES 8u /* of a sample: u32 number (0: the place is empty), u16 place, u8 class id, u8 marks */
 #define CLASS_BYTES 5u       /* u32 CRC of the name, u8 id */
 #define NO_ID 255u
@@ -125,6 +126,9 @@ static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     if (kind == RECORD_STAMP) {
         return len == sizeof keep->stored && memcmp(data, &keep->stored, len) == 0;
     }
+    if (kind == RECORD_COUNTERS) {
+        return len == sizeof keep->reserved && gs_load_u32(data) == keep->reserved;
+    }
     if (kind == RECORD_CLASS) {
         const uint32_t label = label_of_name(keep, data);
         return label < keep->config->model.classes ? keep->ids[label] == data[4] : has_aside(keep, data[4]);
@@ -161,6 +165,9 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     if (kind == RECORD_STAMP && len == sizeof keep->stored) {
         memcpy(&keep->stored, data, len);
         keep->has_stamp = true;
+    }
+    if (kind == RECORD_COUNTERS && len == sizeof keep->reserved) {
+        keep->reserved = gs_load_u32(data);
     }
     if (kind == RECORD_CLASS && len == CLASS_BYTES) {
         on_class(keep, data);
@@ -491,6 +498,16 @@ gs_err_t gs_keep_write_note(gs_keep_t *keep, const uint8_t *data, size_t len)
     memcpy(keep->note, data, len);
     keep->note_bytes = len;
     return gs_log_add(&keep->log, RECORD_NOTE, data, len);
+}
+
+/* `reserved` changes after the write: until then the old record is needed, and the log moves it along. */
+void gs_keep_reserve(gs_keep_t *keep, uint32_t until)
+{
+    uint8_t record[sizeof until];
+    gs_store_u32(record, until);
+    if (gs_keep_write_record(keep, RECORD_COUNTERS, record, sizeof record) == GS_OK) {
+        keep->reserved = until;
+    }
 }
 
 /* --- places ----------------------------------------------------------------------------------------------------- */

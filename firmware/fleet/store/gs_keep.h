@@ -74,6 +74,7 @@ typedef struct {
     uint8_t *record;
     uint8_t note[GS_KEEP_NOTE_BYTES]; /* something else that outlives a restart */
     size_t note_bytes;
+    uint32_t reserved; /* No encrypted message has had a counter beyond it. */
     gs_log_t log;
     bool is_mounted;
     bool has_stamp;
@@ -140,6 +141,9 @@ gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, s
 
 /* Drop all samples, with one record. */
 gs_err_t gs_keep_drop_all(gs_keep_t *keep);
+
+/* Store a new `reserved`. If the flash fails, the old one stays. */
+void gs_keep_reserve(gs_keep_t *keep, uint32_t until);
 
 /* Replace the note. */
 gs_err_t gs_keep_write_note(gs_keep_t *keep, const uint8_t *data, size_t len);

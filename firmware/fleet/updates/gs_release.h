@@ -14,7 +14,7 @@
 #define GS_RELEASE_SIGNATURE_BYTES 64u /* r and s */
 #define GS_RELEASE_PUBLIC_BYTES 65u    /* an uncompressed point of P-256 */
 #define GS_RELEASE_OWNER_BYTES 80u     /* what follows the identity on a board that takes releases */
-#define GS_RELEASE_FRAME_BYTES (GS_HEADER_BYTES + 6u + GS_RELEASE_PIECE_BYTES + GS_TAG_BYTES) /* of the longest */
+#define GS_RELEASE_FRAME_BYTES GS_SEALED_FRAME_BYTES(6u + GS_RELEASE_PIECE_BYTES) /* of the longest */
 
 enum { GS_RELEASE_IMAGE, GS_RELEASE_WEIGHTS, GS_RELEASE_LAYERS };
 

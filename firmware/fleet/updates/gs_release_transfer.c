@@ -1,6 +1,7 @@
 #include "gs_release_transfer.h"
 
 #include "../board/gs_fleet_board.h"
+#include "../services/gs_seal.h"
 #include "gs_release_halves.h"
 
 #define REQUEST_BYTES 6u /* u8 kind, u8 layer, u32 offset; a piece begins in the same way */
@@ -16,7 +17,7 @@ static uint32_t at_most(uint32_t value, uint32_t limit)
 }
 
 /* The frame's round is the number of the release. */
-static void send_delivery(const gs_releases_t *releases, const gs_fleet_t *fleet, uint16_t to, uint32_t number,
+static void send_delivery(const gs_releases_t *releases, gs_fleet_t *fleet, uint16_t to, uint32_t number,
                           const uint8_t *payload, uint32_t len)
 {
     uint8_t bytes[GS_RELEASE_FRAME_BYTES];
@@ -27,7 +28,7 @@ static void send_delivery(const gs_releases_t *releases, const gs_fleet_t *fleet
                               .fragments = 1,
                               .len = len,
                               .payload = payload};
-    fleet->port.send(fleet->port.ctx, bytes, gs_wire_pack(&frame, &releases->key, bytes));
+    (void)gs_seal_send_frame(fleet, &releases->key, frame, bytes);
 }
 
 /* --- receiving -------------------------------------------------------------------------------------------------- */
@@ -94,7 +95,7 @@ static void copy_some(gs_releases_t *releases, const gs_fleet_t *fleet, uint32_t
     }
 }
 
-static void request_if_due(gs_releases_t *releases, const gs_fleet_t *fleet)
+static void request_if_due(gs_releases_t *releases, gs_fleet_t *fleet)
 {
     gs_download_t *download = &releases->download;
     const bool waits = download->offset < download->wanted;
@@ -111,7 +112,7 @@ static void request_if_due(gs_releases_t *releases, const gs_fleet_t *fleet)
 }
 
 /* Do a bounded piece of the download; returns whether there is more at once. */
-static bool work_on_download(gs_releases_t *releases, const gs_fleet_t *fleet)
+static bool work_on_download(gs_releases_t *releases, gs_fleet_t *fleet)
 {
     gs_download_t *download = &releases->download;
     if (download->verdict != GS_VERDICT_RECEIVING) {
@@ -199,7 +200,7 @@ static uint8_t hear_offer(gs_releases_t *releases, const gs_fleet_t *fleet, cons
     return download->verdict = GS_VERDICT_RECEIVING;
 }
 
-static void tell_status(const gs_releases_t *releases, const gs_fleet_t *fleet, uint32_t number, uint8_t verdict)
+static void tell_status(const gs_releases_t *releases, gs_fleet_t *fleet, uint32_t number, uint8_t verdict)
 {
     const gs_release_t *tried = number == releases->other->number ? releases->other : releases->running;
     uint8_t status[22] = {GS_DELIVERY_STATUS, verdict};
@@ -219,7 +220,7 @@ static bool passes_on(const gs_releases_t *releases)
     return releases->running->ticket && releases->running->ticket[AT_IS_OPEN];
 }
 
-static void hear_request(const gs_releases_t *releases, const gs_fleet_t *fleet, const gs_frame_t *request)
+static void hear_request(const gs_releases_t *releases, gs_fleet_t *fleet, const gs_frame_t *request)
 {
     const gs_release_t *running = releases->running;
     if (!passes_on(releases) || request->round != running->number || request->payload[1] >= GS_RELEASE_LAYERS) {
@@ -237,7 +238,7 @@ static void hear_request(const gs_releases_t *releases, const gs_fleet_t *fleet,
 }
 
 /* A board with another model tags its HERE with another key, so that is read unchecked. It can only cause an offer. */
-static void offer_if_behind(const gs_releases_t *releases, const gs_fleet_t *fleet, const uint8_t *here, size_t len)
+static void offer_if_behind(const gs_releases_t *releases, gs_fleet_t *fleet, const uint8_t *here, size_t len)
 {
     const size_t number_at = GS_HEADER_BYTES + GS_HERE_RELEASE_AT;
     if (passes_on(releases) && len >= number_at + 4 + GS_TAG_BYTES && gs_load_u16(here + 4) != fleet->id &&
@@ -272,7 +273,7 @@ bool gs_release_work(gs_releases_t *releases, gs_fleet_t *fleet)
     return work_on_download(releases, fleet);
 }
 
-bool gs_release_hear(gs_releases_t *releases, const gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+bool gs_release_hear(gs_releases_t *releases, gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
     gs_frame_t frame;
     const uint8_t type = len >= GS_HEADER_BYTES ? bytes[1] : 0;
@@ -282,7 +283,10 @@ bool gs_release_hear(gs_releases_t *releases, const gs_fleet_t *fleet, const uin
     if (type != GS_OWNER_RELEASE) {
         return false;
     }
-    if (gs_wire_parse(&frame, bytes, len, &releases->key) || frame.dst != fleet->id || frame.len == 0) {
+    uint8_t message[REQUEST_BYTES + GS_RELEASE_PIECE_BYTES];
+    _Static_assert(1 + GS_RELEASE_TICKET_BYTES <= sizeof message, "a piece is the longest message");
+    if (gs_wire_parse(&frame, bytes, len, &releases->key) || frame.dst != fleet->id ||
+        !gs_seal_open_frame(fleet, &releases->key, &frame, message, sizeof message)) {
         return true;
     }
     const uint8_t kind = frame.payload[0];

@@ -19,7 +19,7 @@ size_t gs_wire_pack(const gs_frame_t *frame, const gs_hmac_key_t *key, uint8_t *
     gs_store_u16(out + 16, frame->fragment);
     gs_store_u16(out + 18, frame->fragments);
     gs_store_u16(out + 20, (uint16_t)frame->len);
-    if (frame->len) {
+    if (frame->len && frame->payload != out + GS_HEADER_BYTES) {
         memcpy(out + GS_HEADER_BYTES, frame->payload, frame->len);
     }
     const size_t covered = GS_HEADER_BYTES + (size_t)frame->len;

@@ -38,7 +38,8 @@ static inline uint32_t gs_wire_room(uint32_t mtu, bool tagged)
     return mtu - GS_HEADER_BYTES - (tagged ? GS_TAG_BYTES : 0);
 }
 
-/* Write a frame; `key` NULL: without a tag. `out` has room for header, payload and tag. Returns the bytes. */
+/* Write a frame; `key` NULL: without a tag. `out` has room for header, payload and tag, and the payload may already be
+   in its place there. Returns the bytes. */
 size_t gs_wire_pack(const gs_frame_t *frame, const gs_hmac_key_t *key, uint8_t *out);
 
 /* Read a frame; its payload points into `data`. Returns 0, or why to drop it: GS_METRIC_DROPPED_LENGTH, _VERSION, _TAG

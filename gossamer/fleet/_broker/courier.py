@@ -10,11 +10,13 @@ from typing import Final
 
 from gossamer.fleet._folder.releases.signing import Parcel
 from gossamer.fleet._protocol.owner import claims_to_be_here
+from gossamer.fleet._protocol.sealing import seal, unseal
 from gossamer.spec.constants import (
     COORDINATOR,
     HEADER_BYTES,
     HERE_NO_RELEASE,
     HERE_RELEASE_AT,
+    HERE_VERSION,
     RELEASE_PIECE_BYTES,
     RELEASE_WINDOW,
     TAG_BYTES,
@@ -33,7 +35,7 @@ _UNDER_WAY: Final = (Verdict.NONE, Verdict.RECEIVING, Verdict.ON_TRIAL)
 
 
 def release_key(fleet_key: bytes) -> bytes:
-    """Return the key that tags frames about releases, whatever model a board has."""
+    """Return the key that tags and encrypts frames about releases, whatever model a board has."""
     return hmac.digest(fleet_key, b"release", "sha256")
 
 
@@ -80,15 +82,19 @@ class Courier:
             self.samples[board] = int.from_bytes(data[_SAMPLES_AT : _SAMPLES_AT + 4], "little")
             release = data[HEADER_BYTES + HERE_RELEASE_AT : -TAG_BYTES][:4]
             takes_releases = len(release) == 4 and int.from_bytes(release, "little") != HERE_NO_RELEASE
-            (self.need_cable.discard if takes_releases else self.need_cable.add)(board)
+            here_format = int.from_bytes(data[HEADER_BYTES : HEADER_BYTES + 4], "little")
+            if takes_releases and here_format == HERE_VERSION:  # Earlier firmware takes only unencrypted releases.
+                self.need_cable.discard(board)
+            else:
+                self.need_cable.add(board)
             return True
         try:
             frame = parse_frame(data, self._key)
         except FrameError:
             return False
-        board, payload = frame.src, bytes(frame.payload)
         if (frame.type, frame.dst, frame.round) != (OwnerType.RELEASE, COORDINATOR, self.parcel.number):
             return False
+        board, payload = frame.src, unseal(frame, self._key)
         if len(payload) >= _STATUS.size and payload[0] == Delivery.STATUS and payload[1] in set(Verdict):
             _, verdict, *words = _STATUS.unpack_from(payload)
             status = Status(Verdict(verdict), *words)
@@ -120,5 +126,6 @@ class Courier:
             self._send(board, _REQUEST.pack(Delivery.PIECE, layer, offset) + piece)
 
     def _send(self, board: int, payload: bytes) -> None:
-        frame = Frame(OwnerType.RELEASE, COORDINATOR, board, self.parcel.number, 0, payload)
+        way = OwnerType.RELEASE, COORDINATOR, board
+        frame = Frame(*way, self.parcel.number, 0, seal(*way, payload, self._key))
         self._outbox.append((board, pack_frame(frame, self._key)))

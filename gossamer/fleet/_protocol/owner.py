@@ -12,8 +12,8 @@ from gossamer.fleet._protocol.journal import Entry, Joiner
 from gossamer.fleet._protocol.sealing import unseal
 from gossamer.spec.constants import (
     COORDINATOR,
-    FLEET_VERSION,
     HEADER_BYTES,
+    HERE_VERSION,
     NONCE_BYTES,
     SEALED,
     Ask,
@@ -106,7 +106,7 @@ class Owner:
             joiner = self._joiners[board] = Joiner(Path(f"board {board}"))
         if frame.type == MessageType.HELLO and len(payload) >= _HERE.size:
             here = Here(*_HERE.unpack_from(payload))
-            check_format(here.format, FLEET_VERSION, joiner.where)
+            check_format(here.format, HERE_VERSION, joiner.where)
             return Heard(board, here=here) if self._is_new(frame, here.nonce) else Heard(board, is_replayed=True)
         if frame.type not in (OwnerType.TELL, OwnerType.JOURNAL):
             return None

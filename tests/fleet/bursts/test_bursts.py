@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Trouble
 from tests.builds import both_builds
-from tests.fleet.sharing import BURSTS, House
+from tests.fleet.sharing import BURSTS, ENVELOPE_BYTES, House
 
 pytestmark = both_builds
 
@@ -19,7 +19,6 @@ MINUTE_MS = 60_000
 ROUNDS = 20  # of one burst, with those that only share
 TALLY_RECORD = 34
 BURSTS_RECORD = 35
-ENVELOPE_BYTES = 11  # before a sealed message (SPEC.md 15.14)
 CONVOLUTION = (
     "model.input=[12, 1, 1]",
     'model.layers=[{ kind = "conv", filters = 4, kernel = [3, 1], activation = "relu" }, { kind = "flatten" },'

@@ -14,9 +14,9 @@ from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Trouble
 from gossamer.spec.wire import Header
-from tests.fleet.bursts.test_bursts import ENVELOPE_BYTES, MINUTE_MS, assert_all_know, teach
+from tests.fleet.bursts.test_bursts import MINUTE_MS, assert_all_know, teach
 from tests.fleet.sensors import APP, parts_of, write_fleet
-from tests.fleet.sharing import House
+from tests.fleet.sharing import ENVELOPE_BYTES, House
 from tests.messages import mentions
 
 EVERYBODY = 65534

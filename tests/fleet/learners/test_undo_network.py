@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
+from gossamer.spec.constants import AEAD_TAG_BYTES, HEADER_BYTES, TAG_BYTES, MessageType
 from tests.builds import both_builds
-from tests.fleet.sharing import House, Sample
+from tests.fleet.sharing import ENVELOPE_BYTES, House, Sample
 
 pytestmark = both_builds
 
@@ -119,7 +119,9 @@ def test_the_lessons_and_the_taught_classes_that_version_0_10_stored(house: Hous
     house.on(0, 1)
     house.run(3000)
     told = [bytes.fromhex(line.split()[1]) for line in house.logs[1] if line.startswith("frame ")]
-    assert list(told[0][HEADER_BYTES + 2 : -TAG_BYTES]) == [0, 0, 32, 255], "the distances of SPEC.md 15.6"
+    assert list(told[0][HEADER_BYTES + ENVELOPE_BYTES + 2 : -AEAD_TAG_BYTES - TAG_BYTES]) == [0, 0, 32, 255], (
+        "the distances of SPEC.md 15.6"
+    )
     while lessons:
         assert holds(house, lessons)
         undo(house)

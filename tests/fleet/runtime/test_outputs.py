@@ -14,9 +14,9 @@ from typing import NamedTuple
 import pytest
 
 from gossamer.fleet._image.image import data_key
-from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Trouble
+from gossamer.spec.constants import AEAD_TAG_BYTES, HEADER_BYTES, TAG_BYTES, MessageType, Trouble
 from tests.builds import both_builds
-from tests.fleet.sharing import House
+from tests.fleet.sharing import ENVELOPE_BYTES, House
 from tests.messages import mentions
 
 pytestmark = both_builds
@@ -192,7 +192,8 @@ def test_a_frame_has_the_specified_bytes_and_a_damaged_one_is_ignored(home: Home
     frame = bytes.fromhex(home.frames_for(0)[-1])
     body = frame[:-TAG_BYTES]
     name = zlib.crc32(bytes.fromhex("04 00000000 01020300"))
-    assert struct.unpack("<B6xI6xI IIHxBBI", body[HEADER_BYTES:]) == (1, 3040, 3030, name, 3, 1, 1, TOGGLE, 40)
+    message_at, end = HEADER_BYTES + ENVELOPE_BYTES, len(body) - AEAD_TAG_BYTES
+    assert struct.unpack("<B6xI6xI IIHxBBI", body[message_at:end]) == (1, 3040, 3030, name, 3, 1, 1, TOGGLE, 40)
     key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
 
     def changed(at: int, value: int) -> str:
@@ -200,12 +201,11 @@ def test_a_frame_has_the_specified_bytes_and_a_damaged_one_is_ignored(home: Home
         data[at] = value
         return (data + hmac.digest(key, data, "sha256")[:TAG_BYTES]).hex()
 
-    # A wrong receiver, kind, effect, class and tag.
-    home.deliver(
-        0, [changed(6, 2), changed(HEADER_BYTES, 4), changed(-6, 3), changed(-5, 4), body.hex() + "00" * TAG_BYTES]
-    )
+    # A wrong receiver, kind, effect and class, and a wrong tag of the cipher and of the frame.
+    damaged = [changed(6, 2), changed(message_at, 4), changed(end - 6, 3), changed(end - 5, 4), changed(end, 1)]
+    home.deliver(0, [*damaged, body.hex() + "00" * TAG_BYTES])
     assert home.levels(0) == "0"
-    home.deliver(0, [changed(-5, ON)])
+    home.deliver(0, [changed(end - 5, ON)])
     assert home.levels(0) == "01"
 
 
@@ -216,7 +216,7 @@ def test_commands_go_on_after_any_counter(home: Home, counter: int, tmp_path: Pa
     home.say("group", 0, 1)
     home.hear(1, ON, 50)
     body = bytearray.fromhex(home.frames_for(0)[-1])[:-TAG_BYTES]
-    struct.pack_into("<I", body, len(body) - 13, counter)
+    struct.pack_into("<I", body, len(body) - AEAD_TAG_BYTES - 13, counter)
     key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
     home.deliver(0, [(body + hmac.digest(key, body, "sha256")[:TAG_BYTES]).hex()])
     assert home.levels(0) == "01"

@@ -1,6 +1,5 @@
 #include "gs_bursts.h"
 
-#include "../../services/gs_seal.h"
 #include "gs_node_internal.h"
 
 #define BURSTS_BACKGROUND_MIN 8u /* The mean of fewer still windows is mostly noise. */
@@ -107,9 +106,7 @@ static void bursts_open(gs_fleet_t *fleet)
     /* Neighbours would refuse all notices with a greater maturity or number. */
     record.result.maturity = record.result.maturity > INT32_MAX ? GS_MATURITY_SLOW : record.result.maturity;
     record.result.burst = record.result.burst > INT32_MAX / 2 ? 0 : record.result.burst;
-    record.reserved = record.reserved > INT32_MAX ? 0 : record.reserved; /* This takes 32,768 starts. */
     gs_bursts_store(fleet, &record);
-    fleet->sealed = gs_seal_last_counter(fleet, record.reserved);
     bursts->has_disturbed = fleet->port.has_slept; /* A wake is neither counted nor put on probation. */
     bursts->phase = GS_BURST_RESTING;
     bursts->must_count = true;

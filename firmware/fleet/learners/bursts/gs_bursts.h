@@ -135,21 +135,20 @@ typedef struct {
 
 /* The record that outlives a restart. */
 typedef struct {
-    gs_result_t result;   /* of the checkpoint */
-    uint32_t trained;     /* the digest and this board's lessons, when it last went through a burst */
-    uint32_t reserved;    /* No counter of the cipher is beyond it. */
+    gs_result_t result; /* of the checkpoint */
+    uint32_t trained;   /* the digest and this board's lessons, when it last went through a burst */
+    uint32_t unused;
     uint32_t unfinished;  /* starts in a row that disturbed the fleet, and ended before it came to rest */
     uint32_t withdrawals; /* of the census, when the result last had all lessons */
 } gs_bursts_record_t;
 
 /* The flash holds this struct as it lies in memory. */
 _Static_assert(sizeof(gs_bursts_record_t) == 48 && offsetof(gs_bursts_record_t, result) == 0 &&
-                   offsetof(gs_bursts_record_t, trained) == 32 && offsetof(gs_bursts_record_t, reserved) == 36 &&
+                   offsetof(gs_bursts_record_t, trained) == 32 && offsetof(gs_bursts_record_t, unused) == 36 &&
                    offsetof(gs_bursts_record_t, unfinished) == 40 && offsetof(gs_bursts_record_t, withdrawals) == 44,
                "the record of bursts has the layout that released firmware stores");
 
 typedef struct {
-    uint8_t key[GS_SHA256_BYTES];
     uint8_t *message; /* These three have the size of a frame. */
     uint8_t *sealed;
     uint8_t *heard;
@@ -526,7 +525,6 @@ size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *l
 /* These are as in gs_pacer_t and gs_learner_t. */
 bool gs_bursts_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 void gs_bursts_send_frame(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
-size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out);
 
 /* Send the first bytes of `message`, which overwrites it. All boards in reach overhear it if they can, unless it is a
    request, or `to` alone gets it by the second function. */

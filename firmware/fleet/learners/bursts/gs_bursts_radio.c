@@ -4,8 +4,6 @@
 #include "gs_bursts.h"
 #include "gs_crc.h"
 
-#define RADIO_COUNTERS 65536u /* reserved at once */
-
 /* Each class's digest follows, and then the set of the burst's classes. All from `number` on is the board's state. */
 typedef struct {
     uint8_t kind;
@@ -41,30 +39,10 @@ size_t gs_bursts_message_bytes(const gs_config_t *config, const gs_learning_t *l
 
 /* --- encryption ------------------------------------------------------------------------------------------------- */
 
-/* Counters are reserved in flash, so that a nonce stays unique even if two starts draw the same random number. */
-static size_t radio_seal(gs_fleet_t *fleet, const gs_frame_t *way, const uint8_t *message, size_t len, uint8_t *out)
-{
-    gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (fleet->sealed >= bursts->stored.reserved) {
-        gs_bursts_record_t record = bursts->stored;
-        record.reserved = fleet->sealed < UINT32_MAX - RADIO_COUNTERS ? fleet->sealed + RADIO_COUNTERS : UINT32_MAX;
-        gs_bursts_store(fleet, &record);
-    }
-    const bool is_sealed =
-        fleet->sealed < UINT32_MAX && gs_seal_close(fleet, bursts->radio.key, way, ++fleet->sealed, message, len, out);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_CIPHER, !is_sealed);
-    return is_sealed ? len + GS_SEAL_BYTES : 0;
-}
-
-size_t gs_bursts_seal_note(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out)
-{
-    return radio_seal(fleet, &(gs_frame_t){.type = type, .src = fleet->id, .dst = GS_COORDINATOR}, piece, len, out);
-}
-
 static void radio_send_sealed(gs_fleet_t *fleet, gs_frame_t frame)
 {
     gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    frame.len = (uint32_t)radio_seal(fleet, &frame, frame.payload, frame.len, radio->sealed);
+    frame.len = (uint32_t)gs_seal_close(fleet, &fleet->key, &frame, frame.payload, frame.len, radio->sealed);
     frame.payload = radio->sealed;
     if (frame.len > 0) {
         const size_t len = gs_wire_pack(&frame, &fleet->key, radio->message);
@@ -383,10 +361,8 @@ static bool radio_hear_weights(gs_fleet_t *fleet, const gs_frame_t *frame)
 static bool radio_open_frame(gs_fleet_t *fleet, gs_frame_t frame)
 {
     gs_bursts_radio_t *radio = &gs_bursts_of(fleet)->radio;
-    frame.len = (uint32_t)gs_seal_open(fleet, radio->key, &frame, frame.payload, frame.len, radio->heard,
-                                       gs_bursts_room(fleet->config));
-    frame.payload = radio->heard;
-    if (frame.type == GS_MESSAGE_SEGMENT && frame.len > 0) {
+    const bool is_open = gs_seal_open_frame(fleet, &fleet->key, &frame, radio->heard, gs_bursts_room(fleet->config));
+    if (frame.type == GS_MESSAGE_SEGMENT && is_open) {
         return radio_hear_weights(fleet, &frame);
     }
     if (frame.type != GS_MESSAGE_BURST || !radio_hear_message(fleet, &frame)) {

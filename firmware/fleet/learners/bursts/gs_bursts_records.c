@@ -1,5 +1,4 @@
 /* The memory of a network in bursts, and its records in flash (SPEC.md 16.6). */
-#include "../../services/gs_seal.h"
 #include "gs_bursts.h"
 
 enum {
@@ -48,7 +47,6 @@ void gs_bursts_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log)
     gs_bursts_radio_t *radio = &bursts->radio;
     gs_tallies_open(&bursts->tallies, fleet, at[BURSTS_TALLIES]);
     gs_coach_open(&gs_network_of(fleet)->coach, fleet->config, at[BURSTS_COACH]);
-    gs_seal_derive_key(fleet, radio->key);
     radio->message = at[BURSTS_FRAMES];
     radio->sealed = radio->message + fleet->config->mtu;
     radio->heard = radio->sealed + fleet->config->mtu;

@@ -538,11 +538,6 @@ static bool examples_hear(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
     return gs_sync_hear(&((examples_t *)fleet->state)->sync, frame, len);
 }
 
-static size_t examples_seal(gs_fleet_t *fleet, uint8_t type, const uint8_t *piece, size_t len, uint8_t *out)
-{
-    return gs_sync_seal(&((examples_t *)fleet->state)->sync, type, GS_COORDINATOR, piece, len, out);
-}
-
 static gs_ledger_t *examples_ledger(const gs_fleet_t *fleet)
 {
     examples_t *examples = fleet->state;
@@ -564,6 +559,5 @@ const gs_learner_t gs_learner_examples = {.bytes = examples_bytes,
                                           .takes_copies = true,
                                           .hear = examples_hear,
                                           .forget = examples_forget,
-                                          .seal = examples_seal,
                                           .undo = gs_fleet_wish_undo,
                                           .check_view = examples_check_view};

@@ -4,8 +4,7 @@
 #include "../../services/gs_seal.h"
 #include "gs_crc.h"
 
-#define COUNTERS_AHEAD 4096u /* of sealed messages, reserved at once */
-#define RETRY_MS 600u        /* before a board pulls from another neighbour */
+#define RETRY_MS 600u /* before a board pulls from another neighbour */
 #define LOOK_MS 250u
 #define VOUCH_MS 10000u /* from the first voucher until the others count as absent */
 #define HAS_ROOM 2u     /* the usual round of a frame */
@@ -53,30 +52,6 @@ size_t gs_sync_bytes(const gs_config_t *config)
     return list_sync_parts(config, parts);
 }
 
-/* --- sealing ---------------------------------------------------------------------------------------------------- */
-
-/* The counter is in flash before it is used, so it does not repeat after a restart. If the flash was erased or fails, the
-   start's random nonce keeps the cipher's nonces apart. */
-size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *message, size_t len, uint8_t *out)
-{
-    const gs_frame_t way = {.type = type, .src = sync->fleet->id, .dst = to};
-    if (sync->counter == sync->ledger->stamp.reserved) {
-        gs_ledger_reserve(sync->ledger, sync->counter + COUNTERS_AHEAD);
-    }
-    ++sync->counter;
-    const bool is_sealed = sync->sealed_count < UINT32_MAX &&
-                           gs_seal_close(sync->fleet, sync->key, &way, sync->counter, message, len, out);
-    sync->sealed_count += sync->sealed_count < UINT32_MAX;
-    gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_CIPHER, !is_sealed);
-    return is_sealed ? len + GS_SEAL_BYTES : 0;
-}
-
-/* Decrypt into `heard`; returns the bytes, 0 if it fails. */
-static size_t unseal(gs_sync_t *sync, const gs_frame_t *way, const uint8_t *sealed, size_t len)
-{
-    return gs_seal_open(sync->fleet, sync->key, way, sealed, len, sync->heard, sync->message_bytes);
-}
-
 /* --- saying ----------------------------------------------------------------------------------------------------- */
 
 /* Send so many bytes of `said`. Once they are sealed, the frames are packed in their place, so the message is gone afterwards. */
@@ -84,8 +59,8 @@ static void say(gs_sync_t *sync, uint16_t to, size_t len)
 {
     const uint32_t round = sync->has_refused_copy ? LACKS_ROOM : HAS_ROOM;
     const gs_frame_t way = {.type = GS_MESSAGE_LEDGER, .src = sync->fleet->id, .dst = to, .round = round};
-    const uint32_t bytes = (uint32_t)gs_sync_seal(sync, GS_MESSAGE_LEDGER, to, sync->said, len, sync->sealed);
-    gs_seal_send(sync->fleet, way, sync->sealed, bytes, sync->said);
+    const size_t bytes = gs_seal_close(sync->fleet, &sync->fleet->key, &way, sync->said, len, sync->sealed);
+    gs_seal_send_fragments(sync->fleet, way, sync->sealed, bytes, sync->said);
 }
 
 /* Write the summary into `said`; returns its bytes. */
@@ -432,7 +407,9 @@ bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len)
     if (taken != GS_TAKE_COMPLETE) {
         return taken == GS_TAKE_MORE;
     }
-    if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, &frame, unseal(sync, &frame, sealed, sealed_len))) {
+    const size_t opened =
+        gs_seal_open(sync->fleet, &sync->fleet->key, &frame, sealed, sealed_len, sync->heard, sync->message_bytes);
+    if (frame.type != GS_MESSAGE_LEDGER || !hear_message(sync, &frame, opened)) {
         sync->nonsense_ms = gs_fleet_now(fleet);
         gs_fleet_set_trouble(fleet, GS_TROUBLE_NONSENSE, true);
         return false;
@@ -485,7 +462,7 @@ static size_t ask_for_summary(void *owner, uint16_t to)
     }
     const size_t len = write_summary(sync, ASKS);
     say(sync, to, len);
-    return GS_HEADER_BYTES + GS_SEAL_BYTES + len + GS_TAG_BYTES;
+    return GS_SEALED_FRAME_BYTES(len);
 }
 
 static const gs_topic_kind_t ledger_topic = {.tell = ask_for_summary,
@@ -503,7 +480,6 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
     gs_parts_place(parts, SYNC_PARTS, memory, at);
     sync->fleet = fleet;
     sync->ledger = ledger;
-    sync->counter = gs_seal_last_counter(fleet, ledger->stamp.reserved);
     sync->changes = ledger->changes - 1;
     sync->looked_ms = now_ms - LOOK_MS;
     sync->pulled_ms = now_ms - GS_HERE_MS;
@@ -511,7 +487,6 @@ void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void 
     sync->heard = at[HEARD];
     sync->said = at[SAID];
     sync->sealed = at[SEALED];
-    gs_seal_derive_key(fleet, sync->key);
     gs_reassembly_init(&sync->fragments, at[PLACES], at[FRAGMENTS], sync->message_bytes + GS_SEAL_BYTES,
                        fragment_places(fleet->config));
     gs_topic_open(&sync->topic, fleet->gossip, GS_TOPIC_LEARNER, &ledger_topic, sync);

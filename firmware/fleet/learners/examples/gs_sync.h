@@ -11,9 +11,6 @@
 typedef struct {
     gs_fleet_t *fleet;
     gs_ledger_t *ledger;
-    uint8_t key[GS_SHA256_BYTES];
-    uint32_t counter;      /* of the last sealed message */
-    uint32_t sealed_count; /* since the start */
     gs_topic_t topic;
     uint64_t vouchers;    /* the boards that had nothing more than this one, at some time since the start */
     uint32_t vouched_ms;  /* when the first was found */
@@ -35,9 +32,6 @@ size_t gs_sync_bytes(const gs_config_t *config);
 
 /* `sync` is zeroed, and `memory` has gs_sync_bytes, aligned to 16. The ledger is open. */
 void gs_sync_open(gs_sync_t *sync, gs_fleet_t *fleet, gs_ledger_t *ledger, void *memory);
-
-/* Encrypt a message of a type for a board or the owner. Returns the bytes of `out`, GS_SEAL_BYTES more; 0: it failed. */
-size_t gs_sync_seal(gs_sync_t *sync, uint8_t type, uint16_t to, const uint8_t *message, size_t len, uint8_t *out);
 
 /* Take any bytes as a frame; returns whether they are a valid one for this board. */
 bool gs_sync_hear(gs_sync_t *sync, const uint8_t *bytes, size_t len);

@@ -3,7 +3,6 @@
 #include "gs_learner_network.h"
 #include "../../board/gs_cosine.h"
 #include "../../gs_uses.h"
-#include "../../services/gs_seal.h"
 #include "../bursts/gs_bursts.h"
 #include "gs_node_internal.h"
 #include "gs_own_rules.h"
@@ -430,7 +429,6 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .guess = network_guess,
                                                .hear = network_hear,
                                                .meet = network_meet,
-                                               .seal = gs_bursts_seal_note,
                                                .greet = gs_bursts_greet,
                                                .accepts_greeting = gs_bursts_accepts_greeting,
                                                .hear_greeting = gs_bursts_hear_greeting,

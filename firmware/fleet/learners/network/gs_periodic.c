@@ -10,6 +10,7 @@ static bool periodic_list_parts(const gs_config_t *config, const gs_learning_t *
     const size_t classes = config->model.classes;
     (void)learning;
     parts[0] = sizeof(gs_periodic_t) + config->peers_max * (sizeof(gs_periodic_neighbour_t) + classes) + classes;
+    parts[1] = gs_fleet_frame_bytes(config);
     return true;
 }
 
@@ -17,8 +18,8 @@ static void periodic_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *l
 {
     gs_periodic_t *pacer = gs_periodic_of(fleet);
     const gs_config_t *config = fleet->config;
-    (void)at;
     (void)log;
+    pacer->frame = at[1];
     pacer->hops = memset(pacer->neighbours + config->peers_max, GS_PERIODIC_NEVER, config->model.classes);
     for (uint32_t i = 0; i < config->peers_max; ++i) {
         pacer->neighbours[i].hops = pacer->hops + (i + 1) * config->model.classes;
@@ -282,11 +283,6 @@ static void periodic_end_round(gs_fleet_t *fleet)
     pacer->is_stale = true; /* The node takes no new peers during a round. */
 }
 
-static void periodic_send(gs_fleet_t *fleet, const uint8_t *frame, size_t len)
-{
-    fleet->port.send(fleet->port.ctx, frame, len);
-}
-
 const gs_pacer_t gs_pacer_periodic = {.list_parts = periodic_list_parts,
                                       .place = periodic_place,
                                       .on_record = periodic_on_record,
@@ -294,7 +290,7 @@ const gs_pacer_t gs_pacer_periodic = {.list_parts = periodic_list_parts,
                                       .open = periodic_open,
                                       .hear = gs_periodic_hear,
                                       .meet = gs_periodic_meet,
-                                      .send = periodic_send,
+                                      .send = gs_periodic_send,
                                       .see_wish = periodic_see_wish,
                                       .tend = gs_periodic_tend,
                                       .between_rounds = periodic_between_rounds,

@@ -41,6 +41,7 @@ typedef struct {
     uint32_t links;     /* the CRC of what this board's greeting says about them, */
     uint32_t linked_ms; /* which last changed at this time */
     uint8_t *hops;      /* [classes]: this board's own */
+    uint8_t *frame;     /* [gs_fleet_frame_bytes]: the one that is being encrypted, or has been decrypted */
     uint32_t opened_ms;
     uint32_t checked_ms;
     uint32_t asked_ms;
@@ -88,6 +89,7 @@ gs_periodic_neighbour_t *gs_periodic_find(const gs_fleet_t *fleet, uint16_t id);
 
 /* These are as in gs_pacer_t and gs_learner_t. */
 bool gs_periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
+void gs_periodic_send(gs_fleet_t *fleet, const uint8_t *bytes, size_t len);
 void gs_periodic_meet(gs_fleet_t *fleet, uint16_t board);
 bool gs_periodic_tend(gs_fleet_t *fleet);
 size_t gs_periodic_greet(gs_fleet_t *fleet, uint8_t *out);

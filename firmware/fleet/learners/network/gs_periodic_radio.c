@@ -138,32 +138,56 @@ static void periodic_hear_flags(gs_fleet_t *fleet, gs_periodic_neighbour_t *neig
     }
 }
 
-static void periodic_hear_teachers(gs_fleet_t *fleet, gs_periodic_neighbour_t *neighbour, const uint8_t *bytes,
-                                   size_t len)
+static void periodic_hear_teachers(gs_fleet_t *fleet, gs_periodic_neighbour_t *neighbour, const gs_frame_t *frame)
 {
-    gs_frame_t frame;
-    if (gs_wire_parse(&frame, bytes, len, &fleet->key) || frame.dst != fleet->id || frame.len < 2 ||
-        frame.payload[1] + frame.len - 2 > fleet->config->model.classes) {
+    if (frame->len < 2 || frame->payload[1] + frame->len - 2 > fleet->config->model.classes) {
         return;
     }
-    memcpy(neighbour->hops + frame.payload[1], frame.payload + 2, frame.len - 2);
+    memcpy(neighbour->hops + frame->payload[1], frame->payload + 2, frame->len - 2);
     neighbour->has_told = true;
     gs_periodic_of(fleet)->is_stale = true;
-    if (frame.payload[1] == 0) {
-        periodic_hear_flags(fleet, neighbour, frame.payload[0]);
+    if (frame->payload[1] == 0) {
+        periodic_hear_flags(fleet, neighbour, frame->payload[0]);
     }
+}
+
+/* The node cuts its messages into frames as it would without encryption, so journals and checkpoints do not depend on it. */
+void gs_periodic_send(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
+{
+    gs_frame_t frame;
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        fleet->port.send(fleet->port.ctx, bytes, len);
+    } else if (gs_wire_parse(&frame, bytes, len, NULL) == 0) {
+        (void)gs_seal_send_frame(fleet, &fleet->key, frame, gs_periodic_of(fleet)->frame);
+    }
+}
+
+/* Check and decrypt a frame for this board. The payload then lies at its place in the pacer's `frame`. */
+static bool periodic_open_frame(gs_fleet_t *fleet, gs_frame_t *frame, const uint8_t *bytes, size_t len)
+{
+    uint8_t *payload = gs_periodic_of(fleet)->frame + GS_HEADER_BYTES;
+    return gs_wire_parse(frame, bytes, len, &fleet->key) == 0 && frame->dst == fleet->id &&
+           gs_seal_open_frame(fleet, &fleet->key, frame, payload, gs_wire_room(fleet->config->mtu, true));
 }
 
 bool gs_periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
 {
-    gs_periodic_neighbour_t *neighbour = gs_periodic_find(fleet, gs_load_u16(bytes + 4));
-    if (bytes[1] == GS_MESSAGE_TEACHERS) {
+    gs_frame_t frame;
+    if (bytes[1] == GS_MESSAGE_RESUME) {
+        return gs_network_hear(fleet, bytes, len);
+    }
+    if (!periodic_open_frame(fleet, &frame, bytes, len)) {
+        return false;
+    }
+    gs_periodic_neighbour_t *neighbour = gs_periodic_find(fleet, frame.src);
+    if (frame.type == GS_MESSAGE_TEACHERS) {
         if (neighbour) {
-            periodic_hear_teachers(fleet, neighbour, bytes, len);
+            periodic_hear_teachers(fleet, neighbour, &frame);
         }
         return false; /* It may be a replay, so it shows nothing about where its sender is. */
     }
-    if (!gs_network_hear(fleet, bytes, len)) {
+    uint8_t *plain = gs_periodic_of(fleet)->frame;
+    if (!gs_network_hear(fleet, plain, gs_wire_pack(&frame, &fleet->key, plain))) {
         return false;
     }
     if (neighbour && !neighbour->has_shared) {
@@ -172,7 +196,7 @@ bool gs_periodic_hear(gs_fleet_t *fleet, const uint8_t *bytes, size_t len)
             gs_topic_tell_neighbour(&gs_periodic_of(fleet)->topic, neighbour->id);
         }
     }
-    const bool ends_message = gs_load_u16(bytes + 16) + 1u == gs_load_u16(bytes + 18);
+    const bool ends_message = frame.fragment + 1u == frame.fragments;
     if (ends_message && !gs_periodic_knows(fleet) && !gs_network_is_in_round(fleet)) {
         gs_periodic_hurry(gs_periodic_of(fleet), periodic_passing_rounds(fleet));
     }
@@ -196,15 +220,15 @@ static size_t periodic_tell(void *owner, uint16_t to)
     const uint8_t flags = periodic_flags_for(fleet, neighbour);
     size_t bytes = 0;
     neighbour->must_ask = false;
-    const gs_frame_t way = {.type = GS_MESSAGE_TEACHERS, .src = fleet->id, .dst = to, .round = UINT32_MAX};
     const uint32_t classes = fleet->config->model.classes;
     for (uint32_t first = 0; first < classes; first += PERIODIC_SLICE) {
         uint8_t payload[2 + PERIODIC_SLICE] = {flags, (uint8_t)first};
-        uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
+        uint8_t packed[GS_SEALED_FRAME_BYTES(sizeof payload)];
         const uint32_t count = classes - first < PERIODIC_SLICE ? classes - first : PERIODIC_SLICE;
         memcpy(payload + 2, gs_periodic_of(fleet)->hops + first, count);
-        gs_seal_send(fleet, way, payload, 2 + count, packed);
-        bytes += GS_HEADER_BYTES + 2 + count + GS_TAG_BYTES;
+        gs_frame_t frame = gs_fleet_next_frame(fleet, GS_MESSAGE_TEACHERS, to, payload, 2 + count);
+        frame.round = UINT32_MAX;
+        bytes += gs_seal_send_frame(fleet, &fleet->key, frame, packed);
     }
     return bytes;
 }

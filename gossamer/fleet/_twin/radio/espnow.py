@@ -34,7 +34,7 @@ from gossamer.fleet._twin.radio.traffic import (
     name_of,
     receiver_library,
 )
-from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, MessageType
+from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, SEAL_BYTES, MessageType
 from gossamer.spec.wire import Header
 
 __all__ = ["REASSEMBLY", "RadioModel", "RadioReport", "Work", "fits_radio", "loses_packet"]
@@ -95,8 +95,8 @@ class RadioReport:
 
 
 def fits_radio(mtu_bytes: int) -> bool:
-    """Tell whether ESP-NOW can carry frames of this size. Raises BuildError."""
-    return bool(receiver_library()[1].gs_receiver_fragments(mtu_bytes))
+    """Tell whether ESP-NOW can carry frames of this size once they are encrypted. Raises BuildError."""
+    return bool(receiver_library()[1].gs_receiver_fragments(mtu_bytes + SEAL_BYTES))
 
 
 def loses_packet(frame: bytes, receiver: int, packet_loss: float, repeater: int | None = None) -> bool:
@@ -137,12 +137,13 @@ class RadioModel:
         self._audiences = audiences_of(boards, ())
         self._sizes = {INBOX: options.inbox, OPEN_FRAMES: options.open_frames, REASSEMBLY: reassembly}
         library = receiver_library()[1]
-        self._places_per_frame: int = library.gs_receiver_places(1, mtu_bytes)
-        places = library.gs_receiver_places(options.inbox, mtu_bytes)
+        longest_bytes = mtu_bytes + SEAL_BYTES
+        self._places_per_frame: int = library.gs_receiver_places(1, longest_bytes)
+        places = library.gs_receiver_places(options.inbox, longest_bytes)
         traffic = partial(
             Traffic,
             boards,
-            mtu_bytes,
+            longest_bytes,
             head_of=self._head_of,
             seed=seed,
             has_journal=options.has_journal,

@@ -233,7 +233,7 @@ void gs_topics_open(const gs_settings_t *settings, uint16_t board, uint32_t mtu,
     name_topic(broadcast_topic, "to/all/from");
     (void)snprintf(broadcasts_topic, sizeof broadcasts_topic, "gossamer/%s/to/all/from/+", fleet);
     gs_network_join(settings);
-    const uint32_t told_bytes = GS_HEADER_BYTES + GS_PIECE_BYTES + GS_TAG_BYTES;
+    const uint32_t told_bytes = GS_SEALED_FRAME_BYTES(GS_PIECE_BYTES);
     const int buffer_bytes = (int)((mtu > told_bytes ? mtu : told_bytes) + TOPIC_BYTES) + GS_CLIENT_HEAD_BYTES;
     (void)gs_client_start(settings, board, buffer_bytes, here_topic, on_event);
 }
