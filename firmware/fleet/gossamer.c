@@ -256,7 +256,10 @@ static bool open(void)
     const gs_err_t err = has_memory ? gs_fleet_init(&fleet, board.id, board.key, &board.port, board.image,
                                                     board.image_len, memory, bytes)
                                     : GS_ERR_CONFIG;
-    const char *const text = bytes && !has_memory ? board.lacks_ram : gs_err_text(err);
+    const char *text = bytes && !has_memory ? board.lacks_ram : gs_err_text(err);
+    if (!bytes && gs_fleet_lacks_learner(board.image, board.image_len)) {
+        text = "this program and the image have different learners; flash both with `gossamer fleet flash`";
+    }
     while (err || refusal()) { /* repeated, because a console is often attached long after the start */
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
         gs_os_sleep_until_us(gs_os_now_us() + AGAIN_US);

@@ -229,6 +229,9 @@ size_t gs_fleet_bytes_of(uint16_t id, const uint8_t *image, size_t image_len, ui
 size_t gs_fleet_list_parts(uint16_t id, const uint8_t *image, size_t image_len, uint32_t *bad_word,
                            gs_fleet_parts_t *parts);
 
+/* Whether an image is refused because this program was built for another learner. */
+bool gs_fleet_lacks_learner(const uint8_t *image, size_t image_len);
+
 /* Start a board, which goes on where it was. The image stays in place; `memory` is aligned to 16, or NULL for port->parts. */
 gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_BYTES], const gs_fleet_port_t *port,
                        const uint8_t *image, size_t image_len, void *memory, size_t memory_len);

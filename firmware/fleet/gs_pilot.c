@@ -103,6 +103,15 @@ static gs_err_t load(uint16_t id, gs_config_t *config, gs_fleet_config_t *fleet,
     return err || learner_of(learning, config)->bytes(config, learning) > 0 ? err : GS_ERR_CONFIG;
 }
 
+bool gs_fleet_lacks_learner(const uint8_t *image, size_t image_len)
+{
+    gs_config_t config;
+    gs_learning_t learning;
+    uint32_t bad_word;
+    return gs_config_load(&config, image, image_len, &bad_word) == GS_OK && !load_learning(&learning, &config) &&
+           learning.kind < sizeof learners / sizeof *learners && !learners[learning.kind];
+}
+
 size_t gs_fleet_bytes(const uint8_t *image, size_t image_len, uint32_t *bad_word)
 {
     return gs_fleet_bytes_of(GS_COORDINATOR, image, image_len, bad_word);

@@ -1,8 +1,9 @@
 /* The optional parts of a board's program. It has all of them, unless its image is compiled in, as in a sketch. Such a
    build defines the macros of the parts that this image cannot reach as 0, and the linker then drops their code.
 
-   GS_ONLY_LEARNER (gs_pilot.c) and GS_ONLY_FRONT (gs_front.c) likewise leave one entry in a table. None of these macros
-   changes a structure, a message or what is stored, so only the sources that name one need its definition. */
+   GS_ONLY_LEARNER (gs_pilot.c) and GS_ONLY_FRONT (gs_front.c) likewise leave one entry in a table. An ESP-IDF program
+   defines only the first, so a release can change everything else. None of these macros changes a structure, a message
+   or what is stored, so only the sources that name one need its definition. */
 #ifndef GS_USES_H
 #define GS_USES_H
 

@@ -16,7 +16,7 @@ from gossamer.fleet._firmware.build import build_folder
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.recordings import read_recordings
 from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.spec.constants import MessageType
+from gossamer.spec.constants import Learner, MessageType
 from tests.fleet.sensors import APP
 
 HALF = 0x80000
@@ -31,10 +31,12 @@ def build(file: Path, out: Path, *overrides: str, boards: int | None = None, new
 class Site:
     """Hold boards that were flashed from a folder. Their journals go there, too."""
 
-    def __init__(self, file: Path, out: Path, sources: Sequence[Path] = ()) -> None:
+    def __init__(self, file: Path, out: Path, sources: Sequence[Path] = (), learner: Learner | None = None) -> None:
         self.file, self.out = file, out
-        program = build_board(APP, [Path(__file__).with_name("power_cuts.c"), *sources], takes_releases=True)
         built = FleetFolder.read(out)
+        sources = [Path(__file__).with_name("power_cuts.c"), *sources]
+        learner = built.fleet.kind if learner is None else learner
+        program = build_board(APP, sources, takes_releases=True, learner=learner)
         traces = list(read_recordings(load_fleet(file), None, print).values())[: built.boards]
         self.air = Air(program, built.image, bytes(32), traces, out)
         for board in self.air.boards:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
@@ -55,6 +56,14 @@ def write_fleet(folder: Path, seconds: int, labelled: tuple[int, ...], boards: i
         lines = [f"{1000 * i // RATE_HZ},{round(values[i])},{label[i]},{truth[i]}" for i in range(rows)]
         (folder / "traces" / f"{board}.csv").write_text("ms,z,label,truth\n" + "\n".join(lines) + "\n")
     return folder / "fleet.toml"
+
+
+def change_learner(file: Path, kind: str) -> None:
+    """Give the file of `write_fleet` the learner `examples` or `anomaly`."""
+    text = re.sub(r"round_new .*\n", "", file.read_text()).replace("layers = [17, 8, 2]", f'kind = "{kind}"')
+    if kind == "anomaly":
+        text = re.sub(r"(?m)^(classes|background|round_\w+|peers) .*\n", "", text) + "learn_normal_s = 20\n"
+    file.write_text(text)
 
 
 @cache

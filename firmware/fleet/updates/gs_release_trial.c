@@ -151,7 +151,7 @@ static uint8_t judge(trial_t *trial, const gs_release_t *running, gs_release_t *
     return diverges ? GS_VERDICT_DIVERGES : GS_VERDICT_ACCEPTED;
 }
 
-static const char *verdict_text(uint8_t verdict)
+static const char *verdict_text(uint8_t verdict, gs_layer_bytes_t image)
 {
     switch (verdict) {
     case GS_VERDICT_ACCEPTED:
@@ -163,7 +163,9 @@ static const char *verdict_text(uint8_t verdict)
     case GS_VERDICT_NO_MEMORY:
         return "the new release is rolled back: it needs too much RAM";
     default:
-        return "the new release is rolled back: this program cannot run it";
+        return gs_fleet_lacks_learner(image.bytes, image.len)
+                   ? "the new release is rolled back: it has another learner; run `gossamer fleet flash`"
+                   : "the new release is rolled back: this program cannot run it";
     }
 }
 
@@ -190,6 +192,6 @@ void gs_release_hold_trial(const gs_os_board_t *board, gs_fleet_t *fleet, const 
     }
     const uint8_t verdict = judge(&trial, releases->running, releases->other);
     gs_release_end_attempt(releases, verdict);
-    port->log(port->ctx, verdict_text(verdict));
+    port->log(port->ctx, verdict_text(verdict, releases->other->layers[GS_RELEASE_IMAGE]));
     releases->port.restart();
 }

@@ -43,6 +43,17 @@ if(EXISTS "${GOSSAMER_FLEET_FILE}" AND EXISTS "${GOSSAMER_OUT}/fleet-file.toml")
 endif()
 include("${GOSSAMER_OUT}/program.cmake" OPTIONAL)
 
+# The program links only the learner of the image. In a folder from before 0.29.0, program.cmake does not name it. It is
+# then the word that follows the tag "GLRN" and the length of that block, or 0 without the block (SPEC-fleets.md 15.11).
+if(NOT GOSSAMER_LEARNER_MACROS AND EXISTS "${GOSSAMER_OUT}/experiment.bin")
+    file(READ "${GOSSAMER_OUT}/experiment.bin" gossamer_image HEX)
+    set(GOSSAMER_LEARNER_MACROS GS_ONLY_LEARNER=0)
+    if(gossamer_image MATCHES "474c524e..0000000([0-2])000000")
+        set(GOSSAMER_LEARNER_MACROS GS_ONLY_LEARNER=${CMAKE_MATCH_1})
+    endif()
+    unset(gossamer_image)
+endif()
+
 # The program is for the first kind of board in `fleet.board`, or for another: idf.py -D GOSSAMER_BOARD=esp32-s3-eye
 if(GOSSAMER_BOARDS)
     if(NOT GOSSAMER_BOARD)

@@ -17,6 +17,7 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.board_files import board_files, board_variables
 from gossamer.fleet._esp_idf.cmake import OUT, PROGRAM_CMAKE, linked_folder, program_cmake
+from gossamer.fleet._esp_idf.linking import learner_definitions
 from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.own_files import check_build
 from gossamer.fleet._firmware.receivers import check_receivers
@@ -187,10 +188,12 @@ def _write(
     lines = [] if quiet and not dry_run else [estimates]
     lines += cautions(fleet, image, boards)
     lines += describe_asking(fleet, image, boards, fleet.path.parent)
+    needs_program = False
     if before is not None:
         if not new_key:
             check_feature_order(before, fleet, image)
-        lines += _review(before, fleet, image, replace)
+        reviewed, needs_program = _review(before, fleet, image, replace)
+        lines += reviewed
     key = new_secret() if new_key else _key_of(new, before)
     if not new_key and (doubt := doubt_about_key(out)) and not quiet:  # `fleet flash` asks about it instead
         lines.append(f"warning: {doubt}")
@@ -232,7 +235,7 @@ def _write(
         (out / f"identity-{board}.bin").unlink(missing_ok=True)
 
     yield from lines
-    yield from draft.lines(places["experiment"][1], had_boards=before is not None)
+    yield from draft.lines(places["experiment"][1], had_boards=before is not None, needs_program=needs_program)
     if before is not None and boards < before.boards:
         yield f"removed identity-{boards}.bin and all later identities; --boards {before.boards} writes them again"
     if before is not None and new_key:
@@ -297,13 +300,17 @@ def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
 
         files |= export_backbone(backbone, for_chip=True, updatable=fleet.own.updatable_backbone).files
         sources["GOSSAMER_BACKBONE"] = DEFINITION
-    return files | board_files(fleet) | {PROGRAM_CMAKE: program_cmake(sources, board_variables(fleet))}
+    lists = {"GOSSAMER_LEARNER_MACROS": learner_definitions(fleet.kind), **board_variables(fleet)}
+    return files | board_files(fleet) | {PROGRAM_CMAKE: program_cmake(sources, lists)}
 
 
-def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> list[str]:
-    """Say what the image means for flashed boards. Raises RunError if it costs them something without `replace`."""
+def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> tuple[list[str], bool]:
+    """Say what the image means for flashed boards, and whether they need a new program.
+
+    Raises RunError if it costs them something without `replace`.
+    """
     if image == before.image:
-        return ["the image is the same as before"]
+        return ["the image is the same as before"], False
     changes = compare(before, fleet, image)
     backbone, earlier = fleet.own.front.file, before.fleet.own.front.file
     if backbone is not None and (earlier is None or earlier.crc != backbone.crc) and not _can_send(before, fleet):
@@ -312,7 +319,7 @@ def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> l
         lines = ["holds another image, which boards may be running. With the new one:", *changes.lines()]
         hint = "Nothing was written. Add --replace to go ahead, or choose another --out for a separate fleet."
         raise RunError("\n".join([*lines, hint]), str(before.path))
-    return ["the image is new:", *changes.lines()]
+    return ["the image is new:", *changes.lines()], any(cost.harm is Harm.PROGRAM for cost in changes.costs)
 
 
 def _can_send(before: FleetFolder, fleet: Fleet) -> bool:

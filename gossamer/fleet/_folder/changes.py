@@ -212,6 +212,8 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
     classes = fleet.own.classes
     if any(name in classes and classes.index(name) != at for at, name in enumerate(before.own.classes)):
         yield Cost(Harm.PROGRAM, "classes get other numbers: change them in the application, and flash the program too")
+    if before.kind is not fleet.kind:
+        yield Cost(Harm.PROGRAM, "the learner is part of the program: build and flash that too")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         yield Cost(Harm.PROGRAM, "the rules are part of the program: build and flash that too")
     if Block.FRAMES in new.blocks and Block.FRAMES not in old.blocks:

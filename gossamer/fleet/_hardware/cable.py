@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Sequence
-from contextlib import closing, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
 from gossamer.errors import RunError
 from gossamer.fleet._folder.register import Register
+from gossamer.fleet._folder.releases.store import IMAGE, Store
 from gossamer.fleet._hardware import console
 from gossamer.fleet._hardware.plan import Marks
+from gossamer.fleet._image.image import image_crc
 from gossamer.hil._idf.console import START_S, lines_after_restart
 from gossamer.hil._idf.contents import Board, connected, read_board
 from gossamer.hil._idf.dialog import Dialog
@@ -23,25 +26,49 @@ from gossamer.hil.usb import UsbBench
 _RUNNING: Final = re.compile(r"running release (\d+); the (first|second) half is free")
 
 
-def send_by_cable(out: Path, number: int, release: int, half: bytes, paths: Sequence[str], dialog: Dialog) -> bool:
-    """Write `half` to the board with a number; return False if no port can be found. Raises RunError."""
-    with closing(UsbBench(paths)) as bench:
-        if not paths and not (find_spec("serial") and bench.ports()):
-            return False
-        board = _find(bench, paths, out, number)
-        running, is_second_free = _ask(bench, board, number)
-        if running >= release:
-            dialog.say(f"board {number} already runs release {running}")
-            return True
+@dataclass(frozen=True)
+class CabledBoard:
+    """A fleet's board at a port, with the number of the release that it says it runs."""
+
+    bench: UsbBench
+    board: Board
+    number: int
+    running: int
+    is_second_free: bool
+
+    def release_in(self, store: Store) -> int:
+        """Return the number of its release, or 0 if the store lacks that one or gives its number to another image."""
+        if (release := store.releases.get(self.running)) is None:
+            return 0
+        if (digest := self.board.received.get(self.running)) is not None:
+            is_same = digest == release.files[IMAGE]
+        else:
+            identity = self.board.identity
+            is_same = identity is not None and identity.image_crc == image_crc(store.read(release, IMAGE))
+        return self.running if is_same else 0
+
+    def send(self, release: int, half: bytes, dialog: Dialog) -> None:
+        """Write a release into the free half, and wait for the board's verdict. Raises RunError."""
+        board, number = self.board, self.number
         at, size_bytes = board.table["experiment"]
-        parts = [(at + size_bytes // 2 if is_second_free else at, half)]
+        parts = [(at + size_bytes // 2 if self.is_second_free else at, half)]
         write_in_order(board.port, board.mac, parts, lambda done, total: dialog.progress("writing", done, total))
         with suppress(console.SensorError):  # its line is shown, and the board passes the release on all the same
-            console.await_start(bench, board.port, number, lambda line: dialog.say(f"board {number}  {line}"))
-        if _ask(bench, board, number)[0] != release:
+            console.await_start(self.bench, board.port, number, lambda line: dialog.say(f"board {number}  {line}"))
+        if _ask(self.bench, board, number)[0] != release:
             raise RunError(f"has not accepted release {release}", f"board {number}", "its lines above say why")
         dialog.say(f"board {number} runs release {release}, and passes it on")
-    return True
+
+
+@contextmanager
+def cabled_board(out: Path, number: int, paths: Sequence[str]) -> Iterator[CabledBoard | None]:
+    """Find the board with a number and ask for its release; yield None if there is no port. Raises RunError."""
+    with closing(UsbBench(paths)) as bench:
+        if paths or (find_spec("serial") and bench.ports()):
+            board = _find(bench, paths, out, number)
+            yield CabledBoard(bench, board, number, *_ask(bench, board, number))
+        else:
+            yield None
 
 
 def _find(bench: UsbBench, paths: Sequence[str], out: Path, number: int) -> Board:

@@ -20,6 +20,7 @@ from gossamer.experiment._measurements import FlashTimes, Measurements
 from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._esp_idf.app_options import option_flags
 from gossamer.fleet._esp_idf.board_files import pins_folder
+from gossamer.fleet._esp_idf.linking import learner_definitions
 from gossamer.fleet._protocol.board_events import Event, event_of
 from gossamer.fleet._protocol.journal import append_pieces
 from gossamer.fleet._protocol.messages import TIME_BYTES, Line, Way, time_of
@@ -37,7 +38,7 @@ from gossamer.native import FAST, FIRMWARE, BuildError, executable
 from gossamer.native._build import core_with_fast_digests, fleet_sources
 from gossamer.native._flags import LINE_TABLES
 from gossamer.native._units import tuning_flags
-from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, MessageType, Note
+from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, Learner, MessageType, Note
 from gossamer.spec.wire import Header
 from gossamer.toolchain import pack_identity
 
@@ -92,12 +93,14 @@ def build_board(
     takes_releases: bool = False,
     kind: BoardKind | None = None,
     image: bytes | None = None,
+    learner: Learner | None = None,
 ) -> Path:
     """Build a board's program from an application (a .c file or a folder of them) and generated C files.
 
     `rules` are those of custom rules and of a backbone. A program that `takes_releases` needs Mbed TLS.
     The `kind` of board gives the application its pins; the default is the XIAO ESP32S3 Sense.
     With the `image` that the boards will run, only its kinds of layers are optimized, which saves time.
+    With a `learner`, the program has no other, as on the chip. Only releases show that, and it costs a compilation.
     Raises RunError, BuildError.
     """
     own = app_sources(app)
@@ -110,6 +113,8 @@ def build_board(
     if takes_releases:
         sources.append(FIRMWARE / "port/pc/releases/gs_releases.c")
         flags.append("-lmbedcrypto")
+    if learner is not None:
+        flags += (f"-D{definition}" for definition in learner_definitions(learner))
     try:
         return executable("board", [*sources, *rules], flags)
     except BuildError as error:

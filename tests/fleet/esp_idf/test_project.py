@@ -12,12 +12,14 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.fleet._firmware.build import table_of
+from tests.archives import unpack
 from tests.fleet.esp_idf.portable_code import configure_components
 from tests.hil.idf.project import FLEET, NODE, PROJECT, fleet_sources
 from tests.hil.idf.test_project import needs_cmake, registered
 
 pytestmark = needs_cmake
 
+STORED = Path(__file__).parents[2] / "stored"
 # Where ESP-IDF 5.3 to 6 have their headers; the stubs have all in one folder.
 HOMES = {"driver/gpio.h": "esp_driver_gpio", "bootloader_random.h": "bootloader_support", "esp_timer.h": "esp_timer"}
 COMPONENTS = sorted(path.parent for path in PROJECT.glob("*/gossamer_*/CMakeLists.txt"))
@@ -89,12 +91,18 @@ def test_settings_fit_the_partitions_and_a_project_has_the_last_word(flash_mb: i
 def configure(project: Path, *options: str) -> tuple[dict[str, str], str]:
     """Run a project's own CMakeLists.txt up to ESP-IDF's part; return the settings in effect, and CMake's messages."""
     ahead = (project / "CMakeLists.txt").read_text("utf-8").partition("include($ENV{IDF_PATH}")[0]
-    (project / "ask.cmake").write_text(ahead + 'message("${GOSSAMER_BACKBONE};${SDKCONFIG_DEFAULTS}")')
+    (project / "ask.cmake").write_text(
+        ahead + 'message("${GOSSAMER_BACKBONE};${GOSSAMER_LEARNER_MACROS};${SDKCONFIG_DEFAULTS}")'
+    )
     command = ["cmake", *options, "-P", "ask.cmake"]
     said = subprocess.run(command, cwd=project, capture_output=True, text=True, check=True).stderr
-    backbone, *files = said.splitlines()[-1].split(";")
+    backbone, learner, *files = said.splitlines()[-1].split(";")
     text = "".join(Path(name).read_text("utf-8") for name in files)
-    return {"backbone": backbone, **dict(re.findall(r"^CONFIG_(\w+)=(.*)", text, re.MULTILINE))}, said
+    return {
+        "backbone": backbone,
+        "learner": learner,
+        **dict(re.findall(r"^CONFIG_(\w+)=(.*)", text, re.MULTILINE)),
+    }, said
 
 
 @pytest.mark.long
@@ -103,6 +111,7 @@ def test_a_new_project_needs_no_variable_copy_or_option(tmp_path: Path) -> None:
     assert main(["new", str(project), "--from", "camera"]) == 0
     settings, said = configure(project)
     assert settings["PARTITION_TABLE_CUSTOM_FILENAME"] == '"out/partitions.csv"' and "Warning" not in said
+    assert settings["learner"] == "GS_ONLY_LEARNER=GS_LEARNER_EXAMPLES"
     assert Path(settings["backbone"]).samefile(project / "out/backbone.c")
 
     image = (project / "out/experiment.bin").read_bytes()
@@ -110,6 +119,17 @@ def test_a_new_project_needs_no_variable_copy_or_option(tmp_path: Path) -> None:
         file.write("peers = 1\n")
     assert "camera.toml has changed" in " ".join(configure(project)[1].split())
     assert (project / "out/experiment.bin").read_bytes() == image  # boards may be running it
+
+
+@pytest.mark.parametrize(
+    ("archive", "learner"), [("fleet", 0), ("fleet-bursts", 0), ("fleet-examples", 1), ("fleet-machine", 2)]
+)
+def test_a_stored_folder_links_the_learner_of_its_image(archive: str, learner: int, tmp_path: Path) -> None:
+    unpack(STORED / f"{archive}.tar.gz", tmp_path / "stored")
+    out = min(tmp_path.rglob("fleet.json")).parent
+    shutil.copy(table_of(4), tmp_path / "partitions.csv")
+    (tmp_path / "CMakeLists.txt").write_text(f'include("{PROJECT}/fleet.cmake")\n')
+    assert configure(tmp_path, f"-DGOSSAMER_OUT={out}")[0]["learner"] == f"GS_ONLY_LEARNER={learner}"
 
 
 @pytest.mark.long

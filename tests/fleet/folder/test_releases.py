@@ -10,6 +10,7 @@ import struct
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from cryptography.hazmat.primitives import hashes
@@ -22,7 +23,7 @@ from gossamer.fleet._broker.courier import Courier, Status
 from gossamer.fleet._broker.rollout import Plan, Rollout
 from gossamer.fleet._folder.changes import Cost
 from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.releases.review import loses, lost_learning, review
+from gossamer.fleet._folder.releases.review import losses_if_sent, lost_learning, review
 from gossamer.fleet._folder.releases.store import Store
 from gossamer.fleet._image.image import image_crc
 from gossamer.fleet._image.profiles import Finding
@@ -139,12 +140,13 @@ def test_a_folder_from_before_releases_is_told_about_the_cable(out: Path, capfd:
 
 
 @pytest.mark.long
-def test_the_cable_warns_of_a_loss_in_a_release_that_was_never_sent(
+def test_without_a_board_at_the_cable_every_earlier_release_counts(
     out: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     rebuild(out, "model.layers=[17, 12, 2]")
     rebuild(out, "model.layers=[17, 12, 2]", "train.lr=0.04")
-    assert mentions(update(out, capfd, "--cable", "--node", "0"), "release 1 or 2 lose")
+    assert mentions(update(out, capfd, "--cable", "--node", "0", code=2), "release 1, boards lose", "--anew")
+    assert not (out / "release.bin").exists()
 
 
 @pytest.mark.long
@@ -185,7 +187,7 @@ def test_a_review_does_not_depend_on_the_wording_of_costs(
     store = Store(out)
     releases = store.releases[2], store.releases[3]
     assert review(store, *releases).kept == kept
-    assert loses(store, *releases) == bool(lost)
+    assert bool(losses_if_sent(store, *releases)) == bool(lost)
     assert all(mentions(phrase, words) for phrase, words in zip(lost_learning(store, *releases), lost, strict=True))
 
 
@@ -227,13 +229,16 @@ def test_a_damaged_or_hostile_store_is_refused(out: Path) -> None:
             Store(out)
 
 
-def boards_with(image: bytes, room_bytes: int = 520_192) -> Callable[[Courier, Callable[[], bool]], None]:
+def boards_with(
+    image: bytes, room_bytes: int = 520_192, *, release: int = 1, online: int = 2
+) -> Callable[[Courier, Callable[[], bool]], None]:
     """Return a broker whose boards run an image, and to which nothing may be offered."""
 
     def converse(courier: Courier, is_done: Callable[[], bool]) -> None:
         assert not courier.tickets
-        courier.ms, courier.samples = 1, {0: 9, 1: 9}
-        courier.statuses = dict.fromkeys(range(2), Status(Verdict.NONE, 1, image_crc(image), room_bytes, 0, 0, 0, 0))
+        courier.ms, courier.samples = 1, dict.fromkeys(range(online), 9)
+        status = Status(Verdict.NONE, release, image_crc(image), room_bytes, 0, 0, 0, 0)
+        courier.statuses = dict.fromkeys(range(online), status)
 
     return converse
 
@@ -257,6 +262,35 @@ def test_a_loss_or_too_much_ram_is_refused_before_anything_is_sent(
     rebuild(out, *overrides)
     with pytest.raises(RunError, match=f"(?s){message}"):
         list(Rollout(FleetFolder.read(out), Plan()).run(boards_with(running)))
+
+
+def said_before_sending(out: Path, running: int, online: int) -> list[str]:
+    store, lines = Store(out), []
+    converse = boards_with(store.read(store.releases[running], "experiment.bin"), release=running, online=online)
+    with pytest.raises(InterruptedError):
+        for line in Rollout(FleetFolder.read(out), Plan()).run(converse, Mock(side_effect=InterruptedError)):
+            lines.append(line)
+    return lines
+
+
+@pytest.mark.long
+def test_over_the_air_a_second_build_does_not_hide_a_loss(out: Path) -> None:
+    rebuild(out, "fleet.front.window=64")
+    rebuild(out, "fleet.front.window=64", "fleet.peers=2")
+    with pytest.raises(RunError, match="(?s)all their samples.*--anew"):
+        said_before_sending(out, running=2, online=2)
+    assert said_before_sending(out, running=3, online=2) == []
+    assert mentions(said_before_sending(out, running=3, online=1), "still run release 1 or 2 lose")
+
+
+@pytest.mark.long
+def test_a_board_that_is_away_may_run_a_later_release_than_the_others(out: Path) -> None:
+    """It would get the new one from its neighbours when it returns."""
+    rebuild(out, "fleet.front.window=64")
+    rebuild(out, "train.lr=0.03")
+    assert said_before_sending(out, running=2, online=2) == []
+    with pytest.raises(RunError, match="(?s)if any run release 3, boards lose all their samples.*--anew"):
+        said_before_sending(out, running=2, online=1)
 
 
 def test_too_little_room_or_an_unknown_image_is_refused_before_anything_is_sent(out: Path) -> None:

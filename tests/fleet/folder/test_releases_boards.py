@@ -27,13 +27,13 @@ from gossamer.fleet._image.backbone import export_backbone
 from gossamer.fleet._image.image import scaling_of
 from gossamer.fleet._protocol.journal import read_journal
 from gossamer.fleet._replay.replay import replay
-from gossamer.spec.constants import Note, Verdict
+from gossamer.spec.constants import Learner, Note, Verdict
 from gossamer.spec.image import build_image, parse_image
 from gossamer.spec.messages import Metrics
 from tests.fleet.image.test_front_models import write_pictures
 from tests.fleet.releasing import HALF, Site, build, needs_mbedtls
 from tests.fleet.sensing import eye, write_file
-from tests.fleet.sensors import notes_of, write_fleet
+from tests.fleet.sensors import change_learner, notes_of, write_fleet
 from tests.messages import mentions
 
 pytestmark = [pytest.mark.long, needs_mbedtls]
@@ -243,7 +243,7 @@ def test_a_board_refuses_what_is_forged_replayed_or_unfit(site: Site) -> None:
     parsed = parse_image(new)
     no_fleet = Parcel(3, build_image(parsed.config, parsed.test_x, parsed.test_y))
     assert offer(site, 0, no_fleet, owner.ticket(no_fleet, is_open=True)) is Verdict.REFUSED
-    assert site.running()[0] == 2
+    assert site.running()[0] == 2 and mentions(site.said, "cannot run it") and not mentions(site.said, "learner")
 
 
 def test_boards_that_are_away_or_old_are_named_and_neighbours_pass_a_release_on(site: Site) -> None:
@@ -406,10 +406,7 @@ def test_a_release_whose_trial_never_ends_is_given_up(site: Site) -> None:
 @pytest.mark.parametrize("kind", ["examples", "anomaly"])
 def test_other_learners_take_releases(kind: str, tmp_path: Path) -> None:
     file = write_fleet(tmp_path, 80, labelled=(1,) if kind == "examples" else ())
-    text = re.sub(r"round_new .*\n", "", file.read_text()).replace("layers = [17, 8, 2]", f'kind = "{kind}"')
-    if kind == "anomaly":
-        text = re.sub(r"(?m)^(classes|background|round_\w+|peers) .*\n", "", text) + "learn_normal_s = 20\n"
-    file.write_text(text)
+    change_learner(file, kind)
     build(tmp_path / "fleet.toml", tmp_path / "out", boards=2)
     with Site(tmp_path / "fleet.toml", tmp_path / "out").switched_on(125_000) as site:
         samples = site.heres[1][34]
@@ -417,6 +414,32 @@ def test_other_learners_take_releases(kind: str, tmp_path: Path) -> None:
         assert mentions(site.update()[0], "samples kept", "no held-out samples")
         site.run(61_000)
         assert site.running() == [2, 2] and site.heres[1][34] >= samples > 5
+
+
+def test_a_board_refuses_another_learner_and_keeps_its_lessons(site: Site, tmp_path: Path) -> None:
+    samples = site.heres[1][34]
+    other = shutil.copytree(site.file.parent, tmp_path / "other") / site.file.name
+    change_learner(other, "examples")
+    for overrides in (), ("fleet.keep=200",):
+        build(other, site.out, *overrides)
+        with pytest.raises(RunError, match="'examples'.*release 1.*'network'.*fleet flash"):
+            site.update(anew=True)
+    assert not any("receiving" in line for line in site.said)
+
+    parcel = Parcel(3, (site.out / "experiment.bin").read_bytes())
+    assert offer(site, 1, parcel, OwnerKey.read(site.out / "owner.key").ticket(parcel, is_open=True)) is Verdict.REFUSED
+    assert mentions(site.said, "1: ", "rolled back", "another learner", "fleet flash")
+    assert site.running() == [1, 1, 1] and site.heres[1][34] == samples > 5
+
+
+def test_a_program_with_another_learner_than_its_release_says_so_and_writes_nothing(site: Site) -> None:
+    """`idf.py flash` and OTA replace only the program."""
+    board = site.air.boards[1]
+    site.air.stop(board)
+    before = {name: (board.folder / name).read_bytes() for name in ("flash.bin", "experiment.bin")}
+    with Site(site.file, site.out, learner=Learner.EXAMPLES).switched_on(25_000) as other:
+        assert sum(mentions(line, "1: ", "different learners", "fleet flash") for line in other.said) >= 3
+    assert before == {name: (board.folder / name).read_bytes() for name in before}
 
 
 def test_a_backbones_weights_travel_only_when_they_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,13 +13,14 @@ from typing import Final
 from gossamer._bundling import with_includes
 from gossamer.codegen._literals import c_string
 from gossamer.fleet._config.fleet import Fleet
+from gossamer.fleet._esp_idf.linking import learner_macros
 from gossamer.fleet._image.backbone import export_backbone
 from gossamer.fleet._image.rules import rules_text
 from gossamer.fleet._protocol.numbers import needs_numbers
 from gossamer.native import FIRMWARE, core_sources
 from gossamer.native._build import fleet_sources
 from gossamer.spec._fronts import Backbone
-from gossamer.spec.constants import Block, Front, Learner, PolicyKind
+from gossamer.spec.constants import Block, Front, PolicyKind
 from gossamer.spec.image import Image, parse_image
 
 PORT: Final = FIRMWARE / "port/arduino/fleet"
@@ -98,7 +99,7 @@ def _table_macros(fleet: Fleet, image: Image) -> dict[str, str]:
         "RELEASES": False,  # A sketch is updated by uploading it.
     }
     return {
-        "GS_ONLY_LEARNER": f"GS_LEARNER_{Learner(fleet.kind).name}",
+        **learner_macros(fleet.kind),
         "GS_ONLY_FRONT": f"GS_FRONT_{Front(fleet.own.front.number).name}",
         "GS_ONLY_POLICY": f"GS_POLICY_{PolicyKind(int(image.config['policy'])).name}",
     } | {f"GS_USES_{part}": str(int(is_used)) for part, is_used in uses.items()}

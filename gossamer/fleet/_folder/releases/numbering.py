@@ -40,12 +40,14 @@ class Draft:
         if self._is_new:
             self._store.add(self._parcel.number, self._files, self._parent)
 
-    def lines(self, partition_bytes: int, had_boards: bool) -> Iterator[str]:
+    def lines(self, partition_bytes: int, had_boards: bool, needs_program: bool) -> Iterator[str]:
         """Say how the release reaches boards, unless it is a fleet's first."""
         number, room = self._parcel.number, partition_bytes // 2 - HEAD_BYTES
         if (size := len(self._parcel.content)) > room:
             yield f"release {number} needs the cable: it has {size:,} bytes, and at most {room:,} can be sent"
         elif self.is_key_new and had_boards:
             yield "boards flashed earlier need the cable once (program, identity and image) before they take releases"
+        elif needs_program:
+            yield f"release {number} needs a new program, which `gossamer fleet flash` builds and writes by cable"
         elif self._is_new and self._parent is not None:
             yield f"this is release {number}; `gossamer fleet update {self._folder.path}` sends it to running boards"

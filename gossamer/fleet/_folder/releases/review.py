@@ -15,7 +15,7 @@ from gossamer.fleet._image.memory import board_sizes, check_fit
 from gossamer.fleet._image.profiles import needs_other_psram
 from gossamer.spec.image import parse_image
 
-_BY_CABLE: Final = "flash the program, the identity and the image by cable"
+_BY_CABLE: Final = "flash the program, the identity and the image by cable, with `gossamer fleet flash`"
 # These costs matter when boards are flashed one by one, but take nothing from a board that has the release.
 _PASSING: Final = (Harm.MIXED_IMAGES, Harm.OLD_FIRMWARE)
 
@@ -57,6 +57,12 @@ def review(store: Store, before: Release, after: Release) -> Review:
     """Compare two releases. Raises RunError if the later one needs another program, or too much RAM."""
     where = f"release {after.number}"
     with store.checked_out(before) as old, store.checked_out(after) as new:
+        if old.fleet.kind is not new.fleet.kind:
+            what = (
+                f"has the learner '{new.fleet.kind.name.lower()}', but the program of boards with release "
+                f"{before.number} has only '{old.fleet.kind.name.lower()}'"
+            )
+            raise RunError(what, where, _BY_CABLE)
         changes = compare(old, new.fleet, new.image)
         backbone = new.fleet.own.front.file
         earlier = old.fleet.own.front.file
@@ -84,12 +90,15 @@ def review(store: Store, before: Release, after: Release) -> Review:
     return Review(_losses(changes), _kept(changes), starts_untrained, changes_actions, caveats)
 
 
-def loses(store: Store, before: Release, after: Release) -> bool:
-    """Tell whether boards lose anything in going from one release to another."""
-    try:
-        return bool(_losses(_changes(store, before, after)))
-    except RunError:  # such as an image without class names, whose samples would change their class
-        return True
+def losses_if_sent(store: Store, before: Release, after: Release) -> list[str]:
+    """Return what boards lose if a neighbour offers them a release. They refuse one with another learner."""
+    with store.checked_out(before) as old, store.checked_out(after) as new:
+        if old.fleet.kind is not new.fleet.kind:
+            return []
+        try:
+            return _losses(compare(old, new.fleet, new.image))
+        except RunError:  # An image without class names cannot tell which class a stored sample has.
+            return ["boards lose the classes of their samples"]
 
 
 def lost_learning(store: Store, before: Release, after: Release) -> list[str]:
