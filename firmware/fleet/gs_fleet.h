@@ -208,7 +208,9 @@ struct gs_fleet {
     uint32_t other_actions_ms;   /* when a board with other shared outputs was last heard */
 
     gs_wear_t wear;
-    uint32_t worn_number; /* of the newest sample that it has counted */
+    uint32_t worn_number;    /* of the newest sample that it has counted */
+    uint32_t repaired_ms;    /* when the store's repair was last tried */
+    uint32_t failed_repairs; /* in a row */
 
     gs_gossip_t *gossip;
     gs_row_state_t *rows;  /* NULL unless the front end is `rows` */

@@ -231,6 +231,7 @@ bool gs_fleet_work(gs_fleet_t *fleet)
     if (has_told && fleet->outputs) {
         return true; /* A command may wait for further boards, and must not wait for a training step or the flash. */
     }
+    gs_fleet_tend_store(fleet, false);
     if (GS_USES_OUTPUTS) {
         gs_outputs_save(fleet);
     }

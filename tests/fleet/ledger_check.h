@@ -165,7 +165,7 @@ static void gs_ledger_check(const gs_ledger_t *ledger, const gs_flash_driver_t *
     }
     check_roles(ledger);
     check_lessons(ledger);
-    if (ledger->is_mounted) {
+    if (gs_ledger_is_stored(ledger)) {
         check_flash(ledger, copy);
     }
 }

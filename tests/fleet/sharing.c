@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bursts_check.h"
 #include "board/gs_row.h"
+#include "bursts_check.h"
 #include "check.h"
 #include "gs_bytes.h"
 #include "gs_crc.h"
@@ -52,6 +52,9 @@ typedef struct {
     uint32_t steps;         /* of training, in the present piece of work */
     uint32_t most_steps;    /* in any piece */
     uint32_t cut_in;        /* the power goes within this write to the flash; 0: it stays */
+    uint32_t fails_in;      /* This write to the samples fails halfway, and so do the next ones; 0: none does. */
+    uint32_t failures;      /* how many of them are left */
+    uint32_t erases;        /* of the samples, whether they fail or not */
     uint32_t wipes;         /* its start's nonce only changes when the flash cannot keep nonces apart */
     uint32_t counter;       /* of its last nonce */
     uint32_t group;         /* frames stay within one */
@@ -141,8 +144,13 @@ static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size
 {
     board_t *board = ctx;
     const bool is_cut = board->cut_in && --board->cut_in == 0;
+    const bool is_sample = offset < SAMPLES_BYTES;
+    board->fails_in -= is_sample && board->fails_in > 1;
+    const bool fails = is_sample && board->fails_in == 1 && board->failures > 0;
+    board->failures -= fails;
+    board->erases += is_sample && !data;
     ++board->writes;
-    const size_t done = board->is_broken ? 0 : is_cut ? draw((uint32_t)len + 1) : len;
+    const size_t done = board->is_broken ? 0 : is_cut || fails ? draw((uint32_t)len + 1) : len;
     for (size_t i = 0; i < done; ++i) {
         board->flash[offset + i] = data ? board->flash[offset + i] & data[i] : 0xFF;
     }
@@ -150,7 +158,7 @@ static gs_err_t on_program(void *ctx, uint32_t offset, const uint8_t *data, size
         board->is_on = false;
         longjmp(power_cut, 1);
     }
-    return board->is_broken ? GS_ERR_CHECKPOINT : GS_OK;
+    return board->is_broken || fails ? GS_ERR_CHECKPOINT : GS_OK;
 }
 
 static gs_err_t on_erase(void *ctx, uint32_t offset)
@@ -611,6 +619,12 @@ static void obey(const char *verb, uint32_t a, const char *rest)
         board->is_broken = b;
         board->wipes += !b;
         board->counter = b ? board->counter : 0;
+    } else if (!strcmp(verb, "fail")) { /* "FIRST COUNT"; prints the failures that were left, and the erases */
+        printf("%u %u", board->failures, board->erases);
+        CHECK(sscanf(rest, "%u %u", &board->fails_in, &board->failures) == 2);
+        ++board->fails_in;
+    } else if (!strcmp(verb, "flush")) {
+        printf("%d", gs_fleet_check_stored(fleet));
     } else if (!strcmp(verb, "mistag")) {
         board->has_wrong_tags = b;
     } else if (!strcmp(verb, "alter")) {

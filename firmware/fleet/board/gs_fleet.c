@@ -26,7 +26,8 @@ gossamer_err_t gs_fleet_add(gs_fleet_t *fleet, const uint8_t *features, uint8_t 
 static gossamer_err_t check_lessons(const gs_fleet_t *fleet, bool counts_waiting)
 {
     gs_fleet_enter(fleet);
-    const bool is_waiting = fleet->wishes_count > 0 || (counts_waiting && fleet->waits > 0);
+    const bool is_waiting = fleet->wishes_count > 0 || (counts_waiting && fleet->waits > 0) ||
+                            (fleet->learner->has_unstored && fleet->learner->has_unstored(fleet));
     const bool has_failed = fleet->trouble & GS_TROUBLE_SAMPLES;
     gs_fleet_leave(fleet);
     if (is_waiting) {

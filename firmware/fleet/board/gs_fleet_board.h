@@ -28,6 +28,12 @@ bool gs_fleet_is_last_wish(const gs_fleet_t *fleet);
 gossamer_err_t gs_fleet_wish_removal(gs_fleet_t *fleet, uint32_t number);
 gossamer_err_t gs_fleet_wish_undo(gs_fleet_t *fleet);
 
+/* --- gs_storing.c ------------------------------------------------------------------------------------------------- */
+
+/* In the learning task, between two changes of the store: repair it if that is due, and update the trouble SAMPLES. Call it with
+   `has_lesson` before the application hears that a lesson was taken. */
+void gs_fleet_tend_store(gs_fleet_t *fleet, bool has_lesson);
+
 /* --- gs_learning.c ------------------------------------------------------------------------------------------------ */
 
 /* Behind the guard: ask the learner, and apply `unknown_below` and `check_view`. Returns the trouble for which the latter

@@ -65,6 +65,7 @@ void gs_fleet_end_wish(gs_fleet_t *fleet)
         fleet->worn_number = sample.number;
         watch_wear(fleet);
     }
+    gs_fleet_tend_store(fleet, true);
     gs_fleet_enter(fleet);
     fleet->wishes_first = (fleet->wishes_first + 1) % GS_FLEET_WISHES;
     --fleet->wishes_count;

@@ -174,7 +174,9 @@ gossamer_err_t gossamer_add_row(const float *row, size_t count, uint8_t label);
 gossamer_err_t gossamer_add_value(const float *row, size_t count, float value);
 
 /* Wait until all lessons so far are in flash, as before a deep sleep or a restart. This usually takes up to 50 ms; do not call it
-   in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash has failed, as the log says. */
+   in `on_round`. GOSSAMER_BUSY: they still wait after 30 s. GOSSAMER_REFUSED: the flash keeps failing, as the log says,
+   so a restart would lose lessons. The board keeps them in RAM and tries again, with each lesson and after growing pauses; a later
+   call succeeds once they are written. If the flash fails while the board starts, only a restart helps. */
 gossamer_err_t gossamer_flush(void);
 
 /* With `keeps_radio_off`: start the radio, exchange news with a board that stays on, learn any new lessons, and stop the

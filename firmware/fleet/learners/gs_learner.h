@@ -84,6 +84,10 @@ typedef struct gs_learner {
     uint32_t (*needs_ms)(gs_fleet_t *fleet);
     /* Before the radio stops; `has_agreed` tells whether a host has this board's state. */
     void (*end_visit)(gs_fleet_t *fleet, bool has_agreed);
+    /* In the learning task: call gs_keep_repair or gs_ledger_repair. NULL for a learner that uses neither store. */
+    void (*repair)(gs_fleet_t *fleet);
+    /* Behind the guard: tell whether a change of the samples waits outside the queue of wishes. May be NULL. */
+    bool (*has_unstored)(const gs_fleet_t *fleet);
 } gs_learner_t;
 
 /* gs_learner_NAME.c defines the table gs_learner_NAME. */

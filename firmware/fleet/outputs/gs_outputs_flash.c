@@ -63,8 +63,6 @@ static bool save_output(gs_fleet_t *fleet, gs_output_t *output)
     if (gs_fleet_store_record(fleet, RECORD_OUTPUT, record, sizeof record)) {
         memcpy(output->saved, record + SAVED_AT_COMMAND, GS_COMMAND_BYTES);
         output->saved_sequence = log->sequence;
-    } else {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
     }
     return true;
 }

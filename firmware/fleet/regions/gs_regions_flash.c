@@ -65,8 +65,8 @@ static void regions_write_record(gs_fleet_t *fleet, uint8_t kind, const gs_regio
     if (kind == RECORD_LOCAL_REGION) {
         memcpy(record.founders, fleet->regions->founders, sizeof record.founders);
     }
-    if (region->version > 0 && !gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record)) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
+    if (region->version > 0) {
+        (void)gs_fleet_store_record(fleet, kind, (const uint8_t *)&record, sizeof record);
     }
 }
 

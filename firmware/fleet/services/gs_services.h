@@ -83,6 +83,12 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
 uint32_t gs_fleet_reserved_counters(const gs_fleet_t *fleet);
 void gs_fleet_reserve_counters(gs_fleet_t *fleet, uint32_t until);
 
+/* Tell whether the flash has all that the learner's store has. */
+bool gs_fleet_is_stored(const gs_fleet_t *fleet);
+
+/* The `repair` of a learner that uses fleet->keep. */
+void gs_fleet_repair_keep(gs_fleet_t *fleet);
+
 /* --- gs_notes.c --------------------------------------------------------------------------------------------------- */
 
 /* Add a note to the journal; tell the owner one. `kind` is GS_NOTE_... */
@@ -114,7 +120,7 @@ bool gs_notes_work(gs_fleet_t *fleet);
 /* Open the samples, which may have been stored under another image; `features` and `memory` are as gs_keep_open takes them. */
 gs_err_t gs_update_open_samples(gs_fleet_t *fleet, uint8_t *features, void *memory, gs_keep_guest_t guest);
 
-/* For a learner without a node: open fleet->keep, say what a new image kept, and report trouble. `memory` has
+/* For a learner without a node: open fleet->keep, and say what a new image kept. `memory` has
    gs_update_store_bytes, aligned to 4. */
 size_t gs_update_store_bytes(const gs_config_t *config);
 void gs_update_open_store(gs_fleet_t *fleet, void *memory);

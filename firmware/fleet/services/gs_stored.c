@@ -56,7 +56,17 @@ bool gs_fleet_store_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data,
         return gs_keep_write_record(&fleet->keep, kind, data, len) == GS_OK;
     }
     gs_ledger_store_record(ledger, kind, data, len);
-    return ledger->is_mounted;
+    return gs_ledger_is_stored(ledger);
+}
+
+bool gs_fleet_is_stored(const gs_fleet_t *fleet)
+{
+    return ledger_of(fleet) ? gs_ledger_is_stored(ledger_of(fleet)) : gs_keep_is_stored(&fleet->keep);
+}
+
+void gs_fleet_repair_keep(gs_fleet_t *fleet)
+{
+    gs_keep_repair(&fleet->keep);
 }
 
 uint32_t gs_fleet_reserved_counters(const gs_fleet_t *fleet)

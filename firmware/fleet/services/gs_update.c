@@ -207,10 +207,9 @@ size_t gs_update_store_bytes(const gs_config_t *config)
 void gs_update_open_store(gs_fleet_t *fleet, void *memory)
 {
     gs_keep_t *keep = &fleet->keep;
-    const gs_err_t err =
-        gs_update_open_samples(fleet, (uint8_t *)memory + gs_keep_bytes(fleet->config), memory, (gs_keep_guest_t){0});
+    (void)gs_update_open_samples(fleet, (uint8_t *)memory + gs_keep_bytes(fleet->config), memory, (gs_keep_guest_t){0});
     if (fleet->port.log && keep->has_stamp && keep->stored.image_crc != fleet->config->image_crc) {
         tell_samples(fleet, keep->stored.model == fleet->fleet.model);
     }
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_stamp(keep) != GS_OK || err != GS_OK);
+    (void)gs_keep_write_stamp(keep);
 }

@@ -86,7 +86,7 @@ static uint8_t check_of(const gs_keep_t *keep, uint32_t label)
 
 gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, size_t len)
 {
-    return keep->is_mounted ? gs_log_add(&keep->log, kind, data, len) : GS_ERR_CHECKPOINT;
+    return gs_keep_is_stored(keep) ? gs_log_add(&keep->log, kind, data, len) : GS_ERR_CHECKPOINT;
 }
 
 static bool is_aside(const gs_keep_t *keep, uint32_t place)
@@ -278,7 +278,6 @@ static gs_err_t put_stamp(gs_keep_t *keep, const gs_stamp_t *stamp)
     const gs_err_t err = gs_keep_write_record(keep, RECORD_STAMP, stamp, sizeof *stamp);
     keep->stored = *stamp;
     keep->has_stamp = true;
-    keep->is_mounted = !err;
     return err;
 }
 
@@ -316,7 +315,7 @@ static void drop_unusable(gs_keep_t *keep)
         keep->count = 0;
         stamp.dropped_until = keep->newest;
         stamp.marks = 0;
-        (void)put_stamp(keep, &stamp);
+        keep->is_mounted = put_stamp(keep, &stamp) == GS_OK;
     }
 }
 
@@ -448,8 +447,8 @@ gs_err_t gs_keep_write_stamp(gs_keep_t *keep)
     const bool has_dropped_all = !is_stored && keep->changes & (GS_KEEP_OTHER_FRONT | GS_KEEP_UNMATCHED);
     if (!err && keep->is_mounted && (keep->log.is_damaged || has_dropped_all)) {
         err = gs_log_compact(&keep->log);
-        keep->is_mounted = !err;
     }
+    keep->is_mounted = keep->is_mounted && !err;
     return err;
 }
 
@@ -497,7 +496,7 @@ gs_err_t gs_keep_write_note(gs_keep_t *keep, const uint8_t *data, size_t len)
     }
     memcpy(keep->note, data, len);
     keep->note_bytes = len;
-    return gs_log_add(&keep->log, RECORD_NOTE, data, len);
+    return gs_keep_write_record(keep, RECORD_NOTE, data, len);
 }
 
 /* `reserved` changes after the write: until then the old record is needed, and the log moves it along. */
@@ -505,9 +504,8 @@ void gs_keep_reserve(gs_keep_t *keep, uint32_t until)
 {
     uint8_t record[sizeof until];
     gs_store_u32(record, until);
-    if (gs_keep_write_record(keep, RECORD_COUNTERS, record, sizeof record) == GS_OK) {
-        keep->reserved = until;
-    }
+    (void)gs_keep_write_record(keep, RECORD_COUNTERS, record, sizeof record);
+    keep->reserved = until;
 }
 
 /* --- places ----------------------------------------------------------------------------------------------------- */
@@ -628,8 +626,8 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, put_kind_
     const bool is_new = place == keep->count;
     const uint8_t source = is_answer ? GS_BY_MODEL : sample->quiet;
     /* The log could not tell a second record of the same sample from the first, and would keep both until it is full. */
-    if (!is_new && keep->labels[place] == sample->label && keep->quiet[place] == source && !keep->has_failed) {
-        *err = GS_OK;
+    if (!is_new && keep->labels[place] == sample->label && keep->quiet[place] == source) {
+        *err = gs_keep_is_stored(keep) ? GS_OK : GS_ERR_CHECKPOINT;
         return place;
     }
     if (is_new) {
@@ -661,7 +659,6 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, put_kind_
     keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
     *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
     keep->labels[place] = sample->label;
-    keep->has_failed = *err != GS_OK;
     return place;
 }
 
@@ -705,7 +702,7 @@ gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place)
 gs_err_t gs_keep_remove_aside(gs_keep_t *keep, uint32_t newest)
 {
     gs_err_t err = GS_OK;
-    for (uint32_t place = keep->count; place < keep->config->shard_max && !err; ++place) {
+    for (uint32_t place = keep->count; place < keep->config->shard_max; ++place) {
         if (is_aside(keep, place) && keep->numbers[place] <= newest) {
             clear_place(keep, place);
             memset(features_at(keep, place), 0, keep->config->row_bytes);
@@ -722,4 +719,55 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
     keep->count = 0;
     memset(keep->quiet, 0, keep->config->shard_max);
     return put_stamp(keep, &stamp);
+}
+
+/* --- after a failure -------------------------------------------------------------------------------------------- */
+
+enum { ITEM_STAMP, ITEM_COUNTERS, ITEM_NOTE, ITEM_PLACES };
+
+static uint32_t keep_item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    gs_keep_t *keep = ctx;
+    if (kind == RECORD_STAMP || kind == RECORD_COUNTERS || kind == RECORD_NOTE) {
+        return kind == RECORD_STAMP ? ITEM_STAMP : kind == RECORD_COUNTERS ? ITEM_COUNTERS : ITEM_NOTE;
+    }
+    if (kind != RECORD_SAMPLE || len != sample_bytes(keep->config)) {
+        return GS_LOG_NO_ITEM;
+    }
+    const uint32_t place = gs_load_u16(data + 4);
+    pack_sample(keep, place);
+    const bool has_other_marks = (keep->record[7] ^ data[7]) & (HELD_OUT | QUIET | ANSWERED);
+    return has_other_marks ? GS_LOG_NO_ITEM : ITEM_PLACES + place;
+}
+
+static void keep_store_item(void *ctx, uint32_t item)
+{
+    gs_keep_t *keep = ctx;
+    if (item == ITEM_STAMP) {
+        (void)gs_keep_write_record(keep, RECORD_STAMP, &keep->stored, sizeof keep->stored);
+    } else if (item == ITEM_COUNTERS && keep->reserved > 0) {
+        gs_keep_reserve(keep, keep->reserved);
+    } else if (item == ITEM_NOTE && keep->note_bytes > 0) {
+        (void)gs_keep_write_record(keep, RECORD_NOTE, keep->note, keep->note_bytes);
+    } else if (item >= ITEM_PLACES && id_at(keep, item - ITEM_PLACES) != NO_ID) {
+        (void)write_sample(keep, item - ITEM_PLACES);
+    }
+}
+
+static void keep_add_missing(void *ctx)
+{
+    gs_keep_t *keep = ctx;
+    const gs_keep_guest_t *guest = &keep->image.guest;
+    const gs_log_items_t items = {keep, ITEM_PLACES + keep->config->shard_max, keep_item_of, keep_store_item};
+    gs_log_add_missing(&keep->log, &items);
+    if (guest->add_missing) {
+        guest->add_missing(guest->owner.ctx);
+    }
+}
+
+void gs_keep_repair(gs_keep_t *keep)
+{
+    if (keep->is_mounted) {
+        gs_log_repair(&keep->log, keep_add_missing);
+    }
 }

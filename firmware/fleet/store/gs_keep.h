@@ -38,8 +38,9 @@ typedef struct {
 
 /* A learner's own records, which share the flash with the samples. */
 typedef struct {
-    gs_log_owner_t owner; /* Its room is used if it is larger than the store's own. */
-    gs_log_visit_t visit; /* NULL: there is no guest. */
+    gs_log_owner_t owner;           /* Its room is used if it is larger than the store's own. */
+    gs_log_visit_t visit;           /* NULL: there is no guest. */
+    void (*add_missing)(void *ctx); /* For gs_keep_repair: store the guest's records that the log lacks. May be NULL. */
 } gs_keep_guest_t;
 
 typedef struct {
@@ -78,7 +79,6 @@ typedef struct {
     gs_log_t log;
     bool is_mounted;
     bool has_stamp;
-    bool has_failed; /* to write the last sample */
     bool has_labels; /* false while the flash is read: `labels` holds class ids then, and `held_out` all marks */
     uint8_t changes; /* GS_KEEP_... */
     uint16_t node;
@@ -93,6 +93,12 @@ typedef struct {
 static inline bool gs_keep_trains(const gs_keep_t *keep, uint32_t place, uint32_t label)
 {
     return keep->labels[place] == label && !keep->held_out[place];
+}
+
+/* Whether the flash has all that the memory has. Otherwise nothing is written until gs_keep_repair has succeeded. */
+static inline bool gs_keep_is_stored(const gs_keep_t *keep)
+{
+    return keep->is_mounted && !keep->log.lags;
 }
 
 /* Bytes of memory beside the features. */
@@ -142,10 +148,13 @@ gs_err_t gs_keep_write_record(gs_keep_t *keep, uint8_t kind, const void *data, s
 /* Drop all samples, with one record. */
 gs_err_t gs_keep_drop_all(gs_keep_t *keep);
 
-/* Store a new `reserved`. If the flash fails, the old one stays. */
+/* Store a new `reserved`. */
 void gs_keep_reserve(gs_keep_t *keep, uint32_t until);
 
 /* Replace the note. */
 gs_err_t gs_keep_write_note(gs_keep_t *keep, const uint8_t *data, size_t len);
+
+/* Write all that failed to be written, if the store was opened without a failure. */
+void gs_keep_repair(gs_keep_t *keep);
 
 #endif

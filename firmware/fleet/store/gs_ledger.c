@@ -128,13 +128,13 @@ gs_offer_t gs_ledger_offer(const gs_ledger_t *ledger, const gs_entry_t *entry)
 
 void gs_ledger_give_up_flash(gs_ledger_t *ledger)
 {
-    ledger->is_mounted = false;
+    ledger->is_mounted = ledger->is_mounted && !ledger->is_loading;
     ledger->own = GS_NO_SOURCE;
 }
 
 void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len)
 {
-    if (ledger->is_mounted && gs_log_add(&ledger->log, kind, data, len) != GS_OK) {
+    if (gs_ledger_is_stored(ledger) && gs_log_add(&ledger->log, kind, data, len) != GS_OK) {
         gs_ledger_give_up_flash(ledger);
     }
 }
@@ -152,12 +152,8 @@ static uint8_t *begin_record(gs_ledger_t *ledger, uint8_t slot, uint32_t after, 
     return record;
 }
 
-void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
+void gs_ledger_write_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
 {
-    const uint32_t before = offer->version - 1;
-    gs_ledger_store_gaps(
-        ledger, slot,
-        (gs_ledger_change_t){.after = offer->after, .upto = before, .replaced = offer->replaces, .have = before});
     uint8_t *record = begin_record(ledger, slot, offer->after, offer->version);
     record[AT_QUIET] = offer->quiet;
     gs_store_u32(record + AT_REPLACES, offer->replaces);
@@ -166,6 +162,15 @@ void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *
     memcpy(record + ENTRY_HEAD_BYTES, offer->features, ledger->owner.config->row_bytes);
     gs_ledger_store_record(ledger, slot < GS_RESCUED ? RECORD_ENTRY : RECORD_RESCUED_ENTRY, record,
                            gs_ledger_entry_bytes(ledger->owner.config));
+}
+
+void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer)
+{
+    const uint32_t before = offer->version - 1;
+    gs_ledger_store_gaps(
+        ledger, slot,
+        (gs_ledger_change_t){.after = offer->after, .upto = before, .replaced = offer->replaces, .have = before});
+    gs_ledger_write_entry(ledger, slot, offer);
 }
 
 static void tell_change(gs_ledger_t *ledger, uint32_t place)

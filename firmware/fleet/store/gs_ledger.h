@@ -133,7 +133,7 @@ typedef struct {
     bool has_roster;
     bool has_checksums; /* false while the flash is that of firmware before 0.6.0 */
     bool is_loading;
-    bool is_mounted; /* false: changes last until the power goes */
+    bool is_mounted; /* false: the flash failed during the start, so changes last until the power goes */
     bool is_foreign; /* another learner wrote to the flash last */
     gs_ledger_stamp_t stamp;
     gs_ledger_roster_t roster;
@@ -155,7 +155,16 @@ size_t gs_ledger_bytes(const gs_config_t *config);
    not called meanwhile. */
 void gs_ledger_open(gs_ledger_t *ledger, const gs_ledger_owner_t *owner, const gs_flash_driver_t *driver, void *memory);
 
-/* Add a record to the log. After a failure, `is_mounted` is false. */
+/* Whether the flash has all that the memory has. Otherwise nothing is written until gs_ledger_repair has succeeded. */
+static inline bool gs_ledger_is_stored(const gs_ledger_t *ledger)
+{
+    return ledger->is_mounted && !ledger->log.lags;
+}
+
+/* Write all that failed to be written, if the ledger was opened without a failure. */
+void gs_ledger_repair(gs_ledger_t *ledger);
+
+/* Add a record to the log. gs_ledger_is_stored tells whether that has worked. */
 void gs_ledger_store_record(gs_ledger_t *ledger, uint8_t kind, const void *data, size_t len);
 
 /* Store a new `reserved`. */

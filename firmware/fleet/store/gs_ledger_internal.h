@@ -50,9 +50,11 @@ bool gs_ledger_holds(const gs_ledger_t *ledger, uint8_t source, uint32_t version
 /* Count the shared sources that have entries. */
 uint32_t gs_ledger_sources_in_use(const gs_ledger_t *ledger);
 
-/* Stop writing after a failure. The flash then lags behind, so this board's source ends too. */
+/* Call this after a failure. The flash then lags behind, so this board's source ends. */
 void gs_ledger_give_up_flash(gs_ledger_t *ledger);
 
+/* Store the record of an entry: by itself, or as a change, after the checksum that its source will have. */
+void gs_ledger_write_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer);
 void gs_ledger_store_entry(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer);
 
 /* Remove a source's versions above `after` and up to `upto`, with one record, and set its `have`. */
@@ -79,6 +81,11 @@ void gs_ledger_make_room(gs_ledger_t *ledger);
 /* Put an entry into memory. There is a free place, because there is one more than may stay in use. */
 gs_entry_t *gs_ledger_insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t *offer);
 
+/* --- gs_ledger_open.c ------------------------------------------------------------------------------------------- */
+
+/* The slot of the source that an entry or a removal belongs to, or GS_NO_SOURCE. */
+uint8_t gs_ledger_slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data);
+
 /* --- gs_ledger_own.c -------------------------------------------------------------------------------------------- */
 
 /* Remove the first draft if it has become an entry already. */
@@ -89,7 +96,8 @@ void gs_ledger_drop_published(gs_ledger_t *ledger);
 /* Put a lesson into the list, in place of its earlier states. One without samples leaves the list. */
 void gs_ledger_list_lesson(gs_ledger_t *ledger, gs_ledger_lesson_t lesson);
 
-bool gs_ledger_needs_lesson(const gs_ledger_t *ledger, const uint8_t *data, size_t len);
+/* Return the place in the list of the lesson in a record, or `lesson_count` if the record is not needed. */
+uint32_t gs_ledger_find_lesson(const gs_ledger_t *ledger, const uint8_t *data, size_t len);
 
 /* Count a new entry towards the open lesson, or begin a lesson with it. */
 void gs_ledger_extend_lesson(gs_ledger_t *ledger, const gs_entry_t *entry);
@@ -124,6 +132,12 @@ typedef struct {
 
 /* Before a change, store the checksum of the versions that the source will lack. */
 void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, gs_ledger_change_t change);
+
+/* Store the checksum of the versions that a shared source lacks now, if it lacks any. */
+void gs_ledger_store_present_gaps(gs_ledger_t *ledger, uint8_t slot);
+
+/* The slot of the source that has a stored checksum, or GS_NO_SOURCE. */
+uint8_t gs_ledger_slot_of_gaps(const gs_ledger_t *ledger, const gs_ledger_gaps_t *stored);
 
 bool gs_ledger_needs_gaps(const gs_ledger_t *ledger, const uint8_t *data, size_t len);
 

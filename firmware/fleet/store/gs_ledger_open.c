@@ -22,8 +22,7 @@ static bool is_of_ledger(const gs_ledger_t *ledger, uint8_t kind, const uint8_t 
     return has_its_length && gs_load_u32(data + AT_FRONT) == ledger->owner.front_crc;
 }
 
-/* The slot of the source that an entry or a removal belongs to, or GS_NO_SOURCE. */
-static uint8_t slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data)
+uint8_t gs_ledger_slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uint8_t *data)
 {
     const uint16_t board = gs_load_u16(data + AT_BOARD);
     const uint32_t life = gs_load_u32(data + AT_LIFE);
@@ -33,7 +32,7 @@ static uint8_t slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const uin
     return data[AT_OWN] == OF_DRAFTS ? GS_DRAFTS : gs_ledger_find(ledger, board, life);
 }
 
-/* Likewise, but give an unknown source a slot. */
+/* As gs_ledger_slot_of_record, but give an unknown source a slot. */
 static uint8_t admit_record(gs_ledger_t *ledger, uint8_t kind, const uint8_t *data)
 {
     const uint16_t board = gs_load_u16(data + AT_BOARD);
@@ -54,9 +53,9 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     if (!is_of_ledger(ledger, kind, data, len)) {
         return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
                (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
-               (kind == RECORD_LESSON && gs_ledger_needs_lesson(ledger, data, len));
+               (kind == RECORD_LESSON && gs_ledger_find_lesson(ledger, data, len) < ledger->lesson_count);
     }
-    const uint8_t slot = slot_of_record(ledger, kind, data);
+    const uint8_t slot = gs_ledger_slot_of_record(ledger, kind, data);
     const uint32_t upto = gs_load_u32(data + AT_UPTO);
     if (slot == GS_NO_SOURCE) {
         return false;

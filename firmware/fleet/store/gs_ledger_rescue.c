@@ -58,8 +58,15 @@ void gs_ledger_store_gaps(gs_ledger_t *ledger, uint8_t slot, gs_ledger_change_t 
     }
 }
 
-/* The slot of the source that has a stored checksum, or GS_NO_SOURCE. */
-static uint8_t matching_slot(const gs_ledger_t *ledger, const gs_ledger_gaps_t *stored)
+void gs_ledger_store_present_gaps(gs_ledger_t *ledger, uint8_t slot)
+{
+    const gs_ledger_gaps_t gaps = gaps_of(ledger, slot);
+    if (gaps.count > 0) {
+        store_checksum(ledger, gaps);
+    }
+}
+
+uint8_t gs_ledger_slot_of_gaps(const gs_ledger_t *ledger, const gs_ledger_gaps_t *stored)
 {
     const uint8_t slot = gs_ledger_find(ledger, stored->board, stored->life);
     if (slot == GS_NO_SOURCE) {
@@ -78,7 +85,7 @@ bool gs_ledger_needs_gaps(const gs_ledger_t *ledger, const uint8_t *data, size_t
         return false;
     }
     memcpy(&stored, data, len);
-    const uint8_t slot = matching_slot(ledger, &stored);
+    const uint8_t slot = gs_ledger_slot_of_gaps(ledger, &stored);
     return stored.count == 0 || memcmp(&stored, &ledger->gaps, len) == 0 ||
            (slot != GS_NO_SOURCE && !is_incomplete(ledger, slot));
 }
@@ -89,7 +96,7 @@ static void check_record(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     gs_ledger_gaps_t stored;
     if (kind == RECORD_GAPS && len == sizeof stored) {
         memcpy(&stored, data, len);
-        const uint8_t slot = matching_slot(ledger, &stored);
+        const uint8_t slot = gs_ledger_slot_of_gaps(ledger, &stored);
         if (slot != GS_NO_SOURCE) {
             ledger->incomplete &= ~((uint64_t)1 << slot);
             ledger->sources[slot].marks |= stored.marks;

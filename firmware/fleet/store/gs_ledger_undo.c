@@ -33,14 +33,14 @@ void gs_ledger_list_lesson(gs_ledger_t *ledger, gs_ledger_lesson_t lesson)
 }
 
 /* The record of an undo is never needed, because the log drops the lesson's own records before it. */
-bool gs_ledger_needs_lesson(const gs_ledger_t *ledger, const uint8_t *data, size_t len)
+uint32_t gs_ledger_find_lesson(const gs_ledger_t *ledger, const uint8_t *data, size_t len)
 {
     for (uint32_t at = 0; at < ledger->lesson_count && len == sizeof(gs_ledger_lesson_t); ++at) {
         if (memcmp(data, &ledger->lessons[at], len) == 0) {
-            return true;
+            return at;
         }
     }
-    return false;
+    return ledger->lesson_count;
 }
 
 static uint32_t features_crc(const gs_ledger_t *ledger, const gs_entry_t *entry)

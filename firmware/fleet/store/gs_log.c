@@ -12,6 +12,9 @@
 #define FORMAT 1u
 #define SECTOR_HEAD_BYTES 12u
 #define PIECE_BYTES 64u /* read at once; the stack is small */
+#define LOG_ATTEMPTS 3u /* of one program or erase */
+#define LOG_PLACES 2u   /* that one record tries, so that a bad cell does not stop the log */
+#define LOG_ITEMS 512u  /* that one reading of the log looks for */
 
 /* A record: u16 length, u8 kind, u8 FORMAT, u32 CRC of these and the data; then the data, up to a multiple of 4. Whatever is
    not a record is passed over in steps of 4. Mounting overwrites a record that a power cut tore with zeros, so any other bytes
@@ -32,9 +35,23 @@ static gs_err_t read_at(const gs_log_t *log, uint32_t sector, uint32_t at, uint8
     return log->driver.read(log->driver.ctx, sector * GS_FLASH_SECTOR_BYTES + at, data, len);
 }
 
+/* Programming only clears bits, so the same bytes can be programmed again wherever an attempt has ended. */
 static gs_err_t write_at(const gs_log_t *log, uint32_t sector, uint32_t at, const uint8_t *data, size_t len)
 {
-    return gs_flash_program(&log->driver, sector * GS_FLASH_SECTOR_BYTES + at, data, len);
+    gs_err_t err = GS_ERR_CHECKPOINT;
+    for (uint32_t attempt = 0; err && attempt < LOG_ATTEMPTS; ++attempt) {
+        err = gs_flash_program(&log->driver, sector * GS_FLASH_SECTOR_BYTES + at, data, len);
+    }
+    return err;
+}
+
+static gs_err_t erase_sector(const gs_log_t *log, uint32_t sector)
+{
+    gs_err_t err = GS_ERR_CHECKPOINT;
+    for (uint32_t attempt = 0; err && attempt < LOG_ATTEMPTS; ++attempt) {
+        err = log->driver.erase(log->driver.ctx, sector * GS_FLASH_SECTOR_BYTES);
+    }
+    return err;
 }
 
 static uint32_t after(const gs_log_t *log, uint32_t sector)
@@ -140,17 +157,40 @@ static uint32_t skip_intact(const gs_log_t *log, uint32_t sector, uint32_t at, u
     return at;
 }
 
+/* Overwrite bytes of the newest sector with zeros. A failure leaves bytes that a later start takes for damage. */
+static void write_zeros(const gs_log_t *log, uint32_t at, uint32_t end)
+{
+    static const uint8_t zeros[PIECE_BYTES];
+    for (; at < end; at += PIECE_BYTES) {
+        (void)write_at(log, log->sector, at, zeros, end - at < PIECE_BYTES ? end - at : PIECE_BYTES);
+    }
+}
+
+/* Strike out a torn record, its head last. */
+static void strike_out(const gs_log_t *log, uint32_t at, uint32_t end)
+{
+    const uint32_t data_at = at + GS_LOG_HEAD_BYTES < end ? at + GS_LOG_HEAD_BYTES : end;
+    write_zeros(log, data_at, end);
+    write_zeros(log, at, data_at);
+}
+
 static gs_err_t write_record(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)
 {
     uint8_t head[GS_LOG_HEAD_BYTES] = {0};
-    const uint32_t at = log->at;
     gs_store_u16(head, (uint16_t)len);
     head[2] = kind;
     head[3] = FORMAT;
     gs_store_u32(head + 4, crc_of(head, data, len));
-    log->at += bytes_of(len);
-    const gs_err_t err = write_at(log, log->sector, at, head, sizeof head);
-    return err ? err : write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len);
+    for (uint32_t place = 0; place < LOG_PLACES && log->at + bytes_of(len) <= GS_FLASH_SECTOR_BYTES; ++place) {
+        const uint32_t at = log->at;
+        log->at += bytes_of(len);
+        if (write_at(log, log->sector, at, head, sizeof head) == GS_OK &&
+            write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len) == GS_OK) {
+            return GS_OK;
+        }
+        strike_out(log, at, log->at);
+    }
+    return GS_ERR_CHECKPOINT;
 }
 
 /* Whether a record also stands in another sector, before `end`. A copy that a power cut tore has the same head, and does not
@@ -186,15 +226,12 @@ static gs_err_t clear_ahead(gs_log_t *log, bool again)
             (again && has_duplicate(log, ahead, at, log->sector, log->at))) {
             continue;
         }
-        if (log->at + bytes_of(len) > GS_FLASH_SECTOR_BYTES) {
-            return GS_ERR_CHECKPOINT;
-        }
         const gs_err_t err = write_record(log, kind, log->owner.room, len);
         if (err) {
             return err;
         }
     }
-    return log->driver.erase(log->driver.ctx, ahead * GS_FLASH_SECTOR_BYTES);
+    return erase_sector(log, ahead);
 }
 
 /* Go on in the sector ahead, which is erased. If its head cannot be written, the next record tries again: the log must not
@@ -206,17 +243,19 @@ static gs_err_t turn(gs_log_t *log)
     gs_store_u32(head + 4, log->sequence + 1);
     gs_store_u32(head + 8, gs_crc32(0, head, 8));
     const uint32_t ahead = after(log, log->sector);
-    gs_err_t err = log->doubts_ahead ? log->driver.erase(log->driver.ctx, ahead * GS_FLASH_SECTOR_BYTES) : GS_OK;
+    gs_err_t err = log->doubts_ahead ? erase_sector(log, ahead) : GS_OK;
+    log->doubts_ahead = err != GS_OK;
     err = err ? err : write_at(log, ahead, 0, head, sizeof head);
     if (err) {
         log->at = GS_FLASH_SECTOR_BYTES;
         return err;
     }
-    log->doubts_ahead = false;
     log->sector = ahead;
     log->at = SECTOR_HEAD_BYTES;
     ++log->sequence;
-    return clear_ahead(log, false);
+    err = clear_ahead(log, false);
+    log->is_turning = err != GS_OK;
+    return err;
 }
 
 /* Find the newest sector; returns whether there is one. */
@@ -297,15 +336,6 @@ static bool is_torn(const gs_log_t *log, uint32_t at, uint32_t end)
            end - at <= bytes_of(gs_load_u16(head));
 }
 
-/* Overwrite bytes of the newest sector with zeros. A failure leaves bytes that a later start takes for damage. */
-static void strike_out(const gs_log_t *log, uint32_t at, uint32_t end)
-{
-    static const uint8_t zeros[PIECE_BYTES];
-    for (; at < end; at += PIECE_BYTES) {
-        (void)write_at(log, log->sector, at, zeros, end - at < PIECE_BYTES ? end - at : PIECE_BYTES);
-    }
-}
-
 /* Visit the records of the newest sector, and find the place for the next one. Returns whether the sector is intact. */
 static bool resume_newest(gs_log_t *log, gs_log_visit_t visit)
 {
@@ -317,9 +347,7 @@ static bool resume_newest(gs_log_t *log, gs_log_visit_t visit)
         return false;
     }
     if (log->owner.is_needed) {
-        const uint32_t data_at = stop + GS_LOG_HEAD_BYTES < end ? stop + GS_LOG_HEAD_BYTES : end;
-        strike_out(log, data_at, end);
-        strike_out(log, stop, data_at);
+        strike_out(log, stop, end);
     }
     return has_no_gap && sequence_of(log, log->sector) == log->sequence;
 }
@@ -347,17 +375,25 @@ static gs_err_t finish_turn(gs_log_t *log)
         return GS_OK;
     }
     if (log->owner.is_needed && !sequence_of(log, ahead) && holds_only_duplicates(log, ahead)) {
-        return log->driver.erase(log->driver.ctx,
-                                 ahead * GS_FLASH_SECTOR_BYTES); /* The erasure below may have been cut short. */
+        return erase_sector(log, ahead); /* The erasure below may have been cut short. */
     }
     gs_err_t err = clear_ahead(log, true);
     if (!err || !log->owner.is_needed || !holds_only_duplicates(log, log->sector)) {
         return err;
     }
-    err = log->driver.erase(log->driver.ctx, log->sector * GS_FLASH_SECTOR_BYTES);
     log->sector = (log->sector + log->sectors - 1) % log->sectors;
     --log->sequence;
-    return err ? err : turn(log);
+    log->is_turning = false;
+    log->doubts_ahead = true;
+    return turn(log);
+}
+
+/* Finish a turn that the flash has interrupted, if there is one. Nothing else may be written before. */
+static gs_err_t resume_turn(gs_log_t *log)
+{
+    const gs_err_t err = log->is_turning ? finish_turn(log) : GS_OK;
+    log->is_turning = log->is_turning && err != GS_OK;
+    return err;
 }
 
 static gs_err_t mount_log(gs_log_t *log, const gs_flash_driver_t *driver, const gs_log_owner_t *owner,
@@ -369,7 +405,7 @@ static gs_err_t mount_log(gs_log_t *log, const gs_flash_driver_t *driver, const 
     }
     if (!find_newest(log)) {
         log->had_other_data = end_of(log, 0) > SECTOR_HEAD_BYTES;
-        const gs_err_t err = driver->erase(driver->ctx, 0);
+        const gs_err_t err = erase_sector(log, 0);
         return err ? err : turn(log);
     }
     const bool are_older_intact = visit_older_sectors(log, visit);
@@ -438,7 +474,7 @@ void gs_log_peek(const gs_flash_driver_t *driver, const gs_log_owner_t *owner, g
 
 gs_err_t gs_log_compact(gs_log_t *log)
 {
-    gs_err_t err = GS_OK;
+    gs_err_t err = resume_turn(log);
     for (uint32_t turns = 1; turns < log->sectors && !err; ++turns) {
         err = turn(log);
     }
@@ -446,11 +482,11 @@ gs_err_t gs_log_compact(gs_log_t *log)
     return err;
 }
 
-gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)
+static gs_err_t add_record(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)
 {
     /* Room for one record more stays free: for what a power cut tears while others move. */
     const uint32_t most = GS_FLASH_SECTOR_BYTES - bytes_of(log->owner.room_bytes);
-    if (len > log->owner.room_bytes || SECTOR_HEAD_BYTES + bytes_of(len) > most) {
+    if (len > log->owner.room_bytes || SECTOR_HEAD_BYTES + bytes_of(len) > most || resume_turn(log) != GS_OK) {
         return GS_ERR_CHECKPOINT;
     }
     if (log->refusals > 0 && log->at + bytes_of(len) > most) {
@@ -465,4 +501,52 @@ gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len
         }
     }
     return write_record(log, kind, data, len);
+}
+
+gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len)
+{
+    const gs_err_t err = add_record(log, kind, data, len);
+    log->lags = log->lags || err != GS_OK;
+    return err;
+}
+
+typedef struct {
+    const gs_log_owner_t *owner;
+    const gs_log_items_t *items;
+    uint32_t first;
+    uint8_t found[LOG_ITEMS / 8]; /* a bit for each item from `first` on */
+} log_search_t;
+
+static void find_item(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    log_search_t *search = ctx;
+    if (search->owner->is_needed(search->owner->ctx, kind, data, len)) {
+        const uint32_t bit = search->items->item_of(search->items->ctx, kind, data, len) - search->first;
+        if (bit < LOG_ITEMS) {
+            search->found[bit / 8] |= (uint8_t)(1u << bit % 8);
+        }
+    }
+}
+
+void gs_log_add_missing(gs_log_t *log, const gs_log_items_t *items)
+{
+    log_search_t search;
+    for (uint32_t item = 0; item < items->count && !log->lags; ++item) {
+        const uint32_t bit = item % LOG_ITEMS;
+        if (bit == 0) {
+            search = (log_search_t){.owner = &log->owner, .items = items, .first = item};
+            gs_log_read_with(log, find_item, &search);
+        }
+        if (!(search.found[bit / 8] >> bit % 8 & 1)) {
+            items->store(items->ctx, item);
+        }
+    }
+}
+
+/* The missing records go first, because compacting drops the records that they replace. */
+void gs_log_repair(gs_log_t *log, void (*add_missing)(void *ctx))
+{
+    log->lags = resume_turn(log) != GS_OK;
+    add_missing(log->owner.ctx);
+    log->lags = log->lags || gs_log_compact(log) != GS_OK;
 }

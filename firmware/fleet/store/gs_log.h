@@ -2,7 +2,10 @@
    the one that was being written.
 
    Ahead of the sector that is written to there is always an erased one. When that is due, the records of the sector behind it
-   that its owner still needs move to the front, and it is erased: one erase at a time, and never of what counts. */
+   that its owner still needs move to the front, and it is erased: one erase at a time, and never of what counts.
+
+   A program or an erase that fails is repeated at once. If a record still cannot be added, the log lags behind its owner's
+   memory until gs_log_repair has succeeded. */
 #ifndef GS_LOG_H
 #define GS_LOG_H
 
@@ -33,6 +36,8 @@ typedef struct {
     /* The sector ahead reads as erased, but a power cut may have ended that erase early. It is repeated before the sector is used,
        so that a start writes nothing. */
     bool doubts_ahead;
+    bool is_turning; /* A failure has kept the sector ahead from being cleared. */
+    bool lags;       /* A record could not be added, and the log has not been repaired since. */
 } gs_log_t;
 
 typedef void (*gs_log_visit_t)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
@@ -61,5 +66,25 @@ gs_err_t gs_log_compact(gs_log_t *log);
 
 /* Add a record. GS_ERR_CHECKPOINT: it is too long, what is needed leaves no room, or the flash is broken. */
 gs_err_t gs_log_add(gs_log_t *log, uint8_t kind, const uint8_t *data, size_t len);
+
+/* Some of the owner's state, as numbered items that have one record each. */
+typedef struct {
+    void *ctx;
+    uint32_t count;
+    /* Return the item that a needed record holds, or GS_LOG_NO_ITEM. */
+    uint32_t (*item_of)(void *ctx, uint8_t kind, const uint8_t *data, size_t len);
+    /* Add the item's record, unless the item is empty. */
+    void (*store)(void *ctx, uint32_t item);
+} gs_log_items_t;
+
+#define GS_LOG_NO_ITEM UINT32_MAX
+
+/* Store the items that have no needed record, in their order, until one fails. The others must not be stored again, because
+   the log would keep both records. */
+void gs_log_add_missing(gs_log_t *log, const gs_log_items_t *items);
+
+/* Make a log that lags equal to its owner's memory: call `add_missing` with the owner's context, and then compact the log, which
+   drops whatever was removed or replaced meanwhile. `lags` tells whether that has failed. */
+void gs_log_repair(gs_log_t *log, void (*add_missing)(void *ctx));
 
 #endif

@@ -33,6 +33,7 @@ typedef struct {
     uint32_t wait;    /* windows until one has no reading in common with the last sample */
     bool is_learning; /* until the limit is that of all samples */
     bool forgets;
+    bool is_dropping; /* `forgets` was taken, and the flash does not have that yet */
     bool has_pending;
     uint8_t *pending; /* the next sample */
     gs_drift_t drift;
@@ -187,7 +188,7 @@ static bool anomaly_after_watching(gs_fleet_t *fleet, anomaly_t *own)
                             "on purpose, teach that as normal");
     }
     if (len > 0) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, note, len) != GS_OK);
+        (void)gs_keep_write_note(&fleet->keep, note, len);
     }
     return has_stopped || len > 0;
 }
@@ -299,6 +300,12 @@ static gossamer_err_t anomaly_forget(gs_fleet_t *fleet, uint16_t board)
     return GOSSAMER_OK;
 }
 
+static bool anomaly_has_unstored(const gs_fleet_t *fleet)
+{
+    const anomaly_t *own = fleet->state;
+    return own->has_pending || own->forgets || own->is_dropping;
+}
+
 static float anomaly_guess(const gs_fleet_t *fleet, const uint8_t *features, gossamer_guess_t *guess)
 {
     const anomaly_t *own = fleet->state;
@@ -374,7 +381,7 @@ static void anomaly_keep(gs_fleet_t *fleet, anomaly_t *own, const uint8_t *featu
     }
     gs_fleet_leave(fleet);
     const gs_sample_t sample = {keep->newest + 1, 0, false, features};
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_put_at(keep, place, &sample) != GS_OK);
+    (void)gs_keep_put_at(keep, place, &sample);
     gs_notes_add_sample(fleet, place);
     gs_fleet_enter(fleet);
     own->written = ANOMALY_NONE;
@@ -389,12 +396,17 @@ static void anomaly_drop_all(gs_fleet_t *fleet, anomaly_t *own)
     const uint32_t words[] = {fleet->id, fleet->keep.count};
     gs_fleet_enter(fleet);
     own->forgets = own->has_pending = false;
+    own->is_dropping = true;
     own->count = 0;
     if (own->machine) {
         gs_machine_forget(fleet, own->machine);
     }
     gs_fleet_leave(fleet);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_drop_all(&fleet->keep) != GS_OK);
+    (void)gs_keep_drop_all(&fleet->keep);
+    gs_fleet_tend_store(fleet, true);
+    gs_fleet_enter(fleet);
+    own->is_dropping = false;
+    gs_fleet_leave(fleet);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_AT_REST, false);
     fleet->samples = own->scored = 0;
     fleet->asked_for |= GS_ASK_CHAPTER;
@@ -448,6 +460,7 @@ static bool anomaly_work(gs_fleet_t *fleet)
         anomaly_score_some(fleet, own);
     } else if (has_pending) {
         anomaly_keep(fleet, own, own->pending);
+        gs_fleet_tend_store(fleet, true);
         gs_fleet_enter(fleet);
         own->has_pending = false;
         gs_fleet_leave(fleet);
@@ -536,6 +549,8 @@ const gs_learner_t gs_learner_anomaly = {.bytes = anomaly_bytes,
                                          .open = anomaly_open,
                                          .work = anomaly_work,
                                          .guess = anomaly_guess,
+                                         .repair = gs_fleet_repair_keep,
+                                         .has_unstored = anomaly_has_unstored,
                                          .see = anomaly_see,
                                          .forget = anomaly_forget,
                                          .normal = anomaly_normal};

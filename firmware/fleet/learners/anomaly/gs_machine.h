@@ -222,7 +222,7 @@ static inline bool gs_machine_save_state(gs_fleet_t *fleet, gs_machine_t *machin
         gs_store_u32(note, fleet->keep.note_bytes >= 4 ? gs_load_u32(fleet->keep.note) : 0);
         machine->saved_state = state;
         machine->saved_bursts = has_bursts;
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, note, sizeof note) != GS_OK);
+        (void)gs_keep_write_note(&fleet->keep, note, sizeof note);
     }
     return is_due;
 }
@@ -247,7 +247,7 @@ static inline bool gs_machine_save_sample(gs_fleet_t *fleet, gs_machine_t *machi
         const uint32_t place =
             taught + (has_room ? saved : gs_watch_most_crowded(keep->features + taught * len, saved, len));
         const gs_sample_t sample = {keep->newest + 1, GS_WATCH_CHANGED, false, machine->copy};
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_put_at(keep, place, &sample) != GS_OK);
+        (void)gs_keep_put_at(keep, place, &sample);
         gs_notes_add_sample(fleet, place);
         fleet->samples = keep->count;
     }

@@ -376,6 +376,7 @@ bool gs_bursts_list_parts(const gs_config_t *config, const gs_learning_t *learni
 void gs_bursts_place(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log);
 void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
 bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+void gs_bursts_add_missing(gs_fleet_t *fleet);
 
 void gs_bursts_store(gs_fleet_t *fleet, const gs_bursts_record_t *record);
 
@@ -574,10 +575,10 @@ void gs_lists_announce(gs_fleet_t *fleet);
 /* Return the outline that can stand in for a tally's samples, or NULL. */
 gs_outline_t *gs_outlines_of(const gs_fleet_t *fleet, uint32_t label, const gs_tally_t *tally);
 
-/* Take a record of the image with this `model`; tell whether one of this image is still needed; write all again. */
+/* Take a record of the image with this `model`; tell whether one of this image is still needed; write those that the flash lacks. */
 void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len, uint32_t model);
 bool gs_outlines_need_record(const gs_fleet_t *fleet, const uint8_t *data, size_t len);
-void gs_outlines_store_all(gs_fleet_t *fleet);
+void gs_outlines_add_missing(gs_fleet_t *fleet);
 
 /* The sender of this message can be asked. A notice earns it one request, and any other message several. */
 void gs_outlines_meet(gs_fleet_t *fleet, const gs_frame_t *frame);

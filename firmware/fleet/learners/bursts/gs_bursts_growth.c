@@ -226,8 +226,8 @@ void gs_growth_carry(gs_fleet_t *fleet)
         growth.takes_tallies = growth_carry_weights(&growth);
         gs_log_read_with(&keep->log, growth_on_record, &growth);
         if (growth.takes_tallies) {
-            gs_tallies_store_all(&gs_bursts_of(fleet)->tallies);
-            gs_outlines_store_all(fleet);
+            gs_tallies_add_missing(&gs_bursts_of(fleet)->tallies);
+            gs_outlines_add_missing(fleet);
         }
         growth_name_lost_classes(&growth);
     }

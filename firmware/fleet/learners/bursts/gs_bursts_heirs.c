@@ -129,9 +129,7 @@ static void heirs_obey_forgetting(gs_fleet_t *fleet)
             gs_tallies_publish(tallies);
         }
     }
-    if (gs_keep_remove_aside(&fleet->keep, gs_exposure_newest(fleet)) != GS_OK) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, true);
-    }
+    (void)gs_keep_remove_aside(&fleet->keep, gs_exposure_newest(fleet));
     if (fleet->regions) { /* The next lesson would hide that the store has shrunk. */
         gs_regions_review(fleet);
     }

@@ -95,9 +95,7 @@ static void outlines_store(gs_fleet_t *fleet, gs_outline_t *outline)
     gs_network_t *network = gs_network_of(fleet);
     outline->absent = 0;
     network->has_noted_absent = false;
-    const gs_err_t err =
-        gs_keep_write_record(&fleet->keep, GS_RECORD_OUTLINE, outline, gs_outline_bytes(fleet->config));
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+    (void)gs_keep_write_record(&fleet->keep, GS_RECORD_OUTLINE, outline, gs_outline_bytes(fleet->config));
 }
 
 /* Return the place in the table for a record of the image with this `model`, or NULL if there is none. */
@@ -121,6 +119,7 @@ void gs_outlines_read_record(gs_fleet_t *fleet, const uint8_t *data, size_t len,
     if (outline) {
         memcpy(outline, data, len);
         outline->key ^= model ^ fleet->fleet.model;
+        outline->absent = 0;
     }
 }
 
@@ -132,16 +131,31 @@ bool gs_outlines_need_record(const gs_fleet_t *fleet, const uint8_t *data, size_
            outlines_is_valid(fleet, label, outline);
 }
 
-void gs_outlines_store_all(gs_fleet_t *fleet)
+static uint32_t outlines_item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
-    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
-    for (uint32_t label = 0; label < fleet->config->model.classes; ++label) {
-        for (uint32_t place = 0; place < rehearsal->places; ++place) {
-            if (outlines_is_valid(fleet, label, gs_rehearsal_outline(rehearsal, label, place))) {
-                outlines_store(fleet, gs_rehearsal_outline(rehearsal, label, place));
-            }
-        }
+    const gs_fleet_t *fleet = ctx;
+    uint32_t label;
+    if (kind != GS_RECORD_OUTLINE || !outlines_place_of(fleet, data, len, fleet->fleet.model, &label)) {
+        return GS_LOG_NO_ITEM;
     }
+    return label * outlines_rehearsal(fleet)->places + data[offsetof(gs_outline_t, place)];
+}
+
+static void outlines_store_item(void *ctx, uint32_t item)
+{
+    gs_fleet_t *fleet = ctx;
+    const gs_rehearsal_t *rehearsal = outlines_rehearsal(fleet);
+    const uint32_t label = item / rehearsal->places;
+    const gs_outline_t *outline = gs_rehearsal_outline(rehearsal, label, item % rehearsal->places);
+    if (outlines_is_valid(fleet, label, outline)) {
+        (void)gs_keep_write_record(&fleet->keep, GS_RECORD_OUTLINE, outline, gs_outline_bytes(fleet->config));
+    }
+}
+
+void gs_outlines_add_missing(gs_fleet_t *fleet)
+{
+    const uint32_t count = fleet->config->model.classes * outlines_rehearsal(fleet)->places;
+    gs_log_add_missing(&fleet->keep.log, &(gs_log_items_t){fleet, count, outlines_item_of, outlines_store_item});
 }
 
 /* When a board is replaced, its tally moves to the number of its predecessors, and its outline has to follow. */

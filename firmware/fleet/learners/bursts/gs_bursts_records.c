@@ -66,44 +66,61 @@ static void bursts_settle_withdrawals(gs_fleet_t *fleet)
     }
 }
 
+/* The kinds that have a single record, and where the state holds it. */
+#define BURSTS_SINGLE(kind, member) {kind, offsetof(gs_burst_state_t, member), sizeof((gs_burst_state_t *)0)->member}
+static const struct {
+    uint8_t kind;
+    uint16_t offset;
+    uint16_t bytes;
+} bursts_singles[] = {BURSTS_SINGLE(GS_RECORD_EXPOSURE, exposure.stored), BURSTS_SINGLE(GS_RECORD_BURSTS, stored),
+                      BURSTS_SINGLE(GS_RECORD_CORRECTIONS, corrections.stored),
+                      BURSTS_SINGLE(GS_RECORD_SPACING, spacing.stored),
+                      BURSTS_SINGLE(GS_RECORD_REQUESTS, requests.stored)};
+
+/* Return where the state holds a record, or NULL if it is none of those. */
+static void *bursts_find_single(const gs_fleet_t *fleet, uint8_t kind, size_t len)
+{
+    for (size_t i = 0; i < sizeof bursts_singles / sizeof *bursts_singles; ++i) {
+        if (bursts_singles[i].kind == kind && bursts_singles[i].bytes == len) {
+            return (uint8_t *)gs_bursts_of(fleet) + bursts_singles[i].offset;
+        }
+    }
+    return NULL;
+}
+
 void gs_bursts_on_record(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (kind == GS_RECORD_BURSTS && len == sizeof bursts->stored) {
-        memcpy(&bursts->stored, data, len);
-        bursts_settle_withdrawals(fleet);
+    void *held = bursts_find_single(fleet, kind, len);
+    if (held) {
+        memcpy(held, data, len);
     } else if (kind == GS_RECORD_TALLY && gs_tallies_read(&bursts->tallies, data, len)) {
         (void)gs_tallies_accept(&bursts->tallies, false);
     } else if (kind == GS_RECORD_OUTLINE) {
         gs_outlines_read_record(fleet, data, len, fleet->fleet.model);
-    } else if (kind == GS_RECORD_CORRECTIONS && len == sizeof bursts->corrections.stored) {
-        memcpy(&bursts->corrections.stored, data, len);
-    } else if (kind == GS_RECORD_SPACING && len == sizeof bursts->spacing.stored) {
-        memcpy(&bursts->spacing.stored, data, len);
-    } else if (kind == GS_RECORD_REQUESTS && len == sizeof bursts->requests.stored) {
-        memcpy(&bursts->requests.stored, data, len);
-    } else if (kind == GS_RECORD_EXPOSURE && len == sizeof bursts->exposure.stored) {
-        memcpy(&bursts->exposure.stored, data, len);
     }
+    if (held == &bursts->stored) {
+        bursts_settle_withdrawals(fleet);
+    }
+}
+
+void gs_bursts_add_missing(gs_fleet_t *fleet)
+{
+    gs_burst_state_t *bursts = gs_bursts_of(fleet);
+    for (size_t i = 0; i < sizeof bursts_singles / sizeof *bursts_singles; ++i) {
+        gs_network_add_missing(fleet, bursts_singles[i].kind, (uint8_t *)bursts + bursts_singles[i].offset,
+                               bursts_singles[i].bytes);
+    }
+    gs_tallies_add_missing(&bursts->tallies);
+    gs_outlines_add_missing(fleet);
 }
 
 bool gs_bursts_needs_record(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len)
 {
     const gs_burst_state_t *bursts = gs_bursts_of(fleet);
-    if (kind == GS_RECORD_BURSTS) {
-        return len == sizeof bursts->stored && memcmp(&bursts->stored, data, len) == 0;
-    }
-    if (kind == GS_RECORD_CORRECTIONS) {
-        return len == sizeof bursts->corrections.stored && memcmp(&bursts->corrections.stored, data, len) == 0;
-    }
-    if (kind == GS_RECORD_SPACING) {
-        return len == sizeof bursts->spacing.stored && memcmp(&bursts->spacing.stored, data, len) == 0;
-    }
-    if (kind == GS_RECORD_REQUESTS) {
-        return len == sizeof bursts->requests.stored && memcmp(&bursts->requests.stored, data, len) == 0;
-    }
-    if (kind == GS_RECORD_EXPOSURE) {
-        return len == sizeof bursts->exposure.stored && memcmp(&bursts->exposure.stored, data, len) == 0;
+    const void *held = bursts_find_single(fleet, kind, len);
+    if (held) {
+        return memcmp(held, data, len) == 0;
     }
     if (kind == GS_RECORD_ORDER) {
         return gs_growth_is_order(fleet, data, len);

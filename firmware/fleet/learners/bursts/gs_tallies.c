@@ -125,18 +125,35 @@ bool gs_tallies_read_earlier(gs_tallies_t *tallies, const uint8_t *data, size_t 
 
 static void tally_store(const gs_tallies_t *tallies, const gs_tally_t *tally)
 {
-    const gs_err_t err = gs_keep_write_record(&tallies->fleet->keep, GS_RECORD_TALLY, tally, tallies->tally_bytes);
-    gs_fleet_set_trouble(tallies->fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
+    (void)gs_keep_write_record(&tallies->fleet->keep, GS_RECORD_TALLY, tally, tallies->tally_bytes);
 }
 
-void gs_tallies_store_all(const gs_tallies_t *tallies)
+static uint32_t tally_item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    const gs_tallies_t *tallies = ctx;
+    (void)len;
+    if (kind != GS_RECORD_TALLY) {
+        return GS_LOG_NO_ITEM;
+    }
+    const uint32_t label = gs_tallies_label(tallies, gs_load_u32(data));
+    const gs_tally_t *held = gs_tallies_slot_for(tallies, label, gs_load_u16(data + offsetof(gs_tally_t, board)));
+    return (uint32_t)((size_t)((const uint8_t *)held - tallies->slots) / tallies->tally_bytes);
+}
+
+static void tally_store_item(void *ctx, uint32_t slot)
+{
+    const gs_tallies_t *tallies = ctx;
+    if (gs_tallies_at(tallies, 0, slot)->version > 0) {
+        tally_store(tallies, gs_tallies_at(tallies, 0, slot));
+    }
+}
+
+void gs_tallies_add_missing(gs_tallies_t *tallies)
 {
     const gs_config_t *config = tallies->fleet->config;
-    for (uint32_t slot = 0; slot < config->model.classes * config->bursts.teachers; ++slot) {
-        if (gs_tallies_at(tallies, 0, slot)->version > 0) {
-            tally_store(tallies, gs_tallies_at(tallies, 0, slot));
-        }
-    }
+    const gs_log_items_t items = {tallies, config->model.classes * config->bursts.teachers, tally_item_of,
+                                  tally_store_item};
+    gs_log_add_missing(&tallies->fleet->keep.log, &items);
 }
 
 bool gs_tallies_has(const gs_tallies_t *tallies, const uint8_t *data, size_t len)

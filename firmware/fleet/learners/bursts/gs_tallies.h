@@ -101,8 +101,8 @@ uint32_t gs_tallies_label(const gs_tallies_t *tallies, uint32_t key);
 
 uint32_t gs_tallies_draft_label(const gs_tallies_t *tallies);
 
-/* Write the whole table to the flash. */
-void gs_tallies_store_all(const gs_tallies_t *tallies);
+/* Write the tallies that the flash lacks. */
+void gs_tallies_add_missing(gs_tallies_t *tallies);
 
 /* Return a board's tally of a class, which is all zeros if there is none. */
 const gs_tally_t *gs_tallies_of(const gs_tallies_t *tallies, uint32_t label, uint16_t board);

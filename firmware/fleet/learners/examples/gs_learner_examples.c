@@ -456,13 +456,12 @@ static void examples_solve(gs_fleet_t *fleet, examples_t *own)
 static void examples_show(gs_fleet_t *fleet, examples_t *own)
 {
     gs_ledger_t *ledger = &own->ledger;
-    const uint32_t all = GS_TROUBLE_SAMPLES | GS_TROUBLE_FULL | GS_TROUBLE_CROWDED;
+    const uint32_t all = GS_TROUBLE_FULL | GS_TROUBLE_CROWDED;
     ledger->is_crowded = ledger->is_crowded && gs_ledger_room(ledger, UINT16_MAX, UINT32_MAX, true) == GS_NO_SOURCE;
     /* A neighbour's removal often arrives before the sample that caused it, so a moment's room does not end the trouble. */
     own->full_ms = ledger->count == fleet->config->shard_max ? gs_fleet_now(fleet) : own->full_ms;
     own->has_evicted = own->has_evicted && gs_fleet_now(fleet) - own->full_ms < GS_HERE_MS;
-    const uint32_t now = (ledger->is_mounted ? 0 : GS_TROUBLE_SAMPLES) | (own->has_evicted ? GS_TROUBLE_FULL : 0) |
-                         (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
+    const uint32_t now = (own->has_evicted ? GS_TROUBLE_FULL : 0) | (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
     fleet->samples = ledger->count;
     if (ledger->was_forgotten) {
         ledger->was_forgotten = false;
@@ -544,6 +543,11 @@ static gs_ledger_t *examples_ledger(const gs_fleet_t *fleet)
     return &examples->ledger;
 }
 
+static void examples_repair(gs_fleet_t *fleet)
+{
+    gs_ledger_repair(examples_ledger(fleet));
+}
+
 static bool examples_has_drafts(gs_fleet_t *fleet)
 {
     return gs_ledger_next(examples_ledger(fleet), GS_DRAFTS, 0) != NULL;
@@ -556,6 +560,7 @@ const gs_learner_t gs_learner_examples = {.bytes = examples_bytes,
                                           .open = examples_open,
                                           .work = examples_work,
                                           .guess = examples_guess,
+                                          .repair = examples_repair,
                                           .takes_copies = true,
                                           .hear = examples_hear,
                                           .forget = examples_forget,

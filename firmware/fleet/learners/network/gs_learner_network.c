@@ -63,9 +63,44 @@ static bool network_needs_record(void *ctx, uint8_t kind, const uint8_t *data, s
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len)
 {
     if (memcmp(held, data, len) != 0) {
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_record(&fleet->keep, kind, data, len) != GS_OK);
+        (void)gs_keep_write_record(&fleet->keep, kind, data, len);
         memcpy(held, data, len);
     }
+}
+
+typedef struct {
+    gs_fleet_t *fleet;
+    uint8_t kind;
+    const void *held;
+    size_t len;
+} network_record_t;
+
+static uint32_t network_item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    (void)data;
+    (void)len;
+    return kind == ((const network_record_t *)ctx)->kind ? 0 : GS_LOG_NO_ITEM;
+}
+
+static void network_store_item(void *ctx, uint32_t item)
+{
+    const network_record_t *record = ctx;
+    (void)item;
+    (void)gs_keep_write_record(&record->fleet->keep, record->kind, record->held, record->len);
+}
+
+void gs_network_add_missing(gs_fleet_t *fleet, uint8_t kind, const void *held, size_t len)
+{
+    network_record_t record = {fleet, kind, held, len};
+    gs_log_add_missing(&fleet->keep.log, &(gs_log_items_t){&record, 1, network_item_of, network_store_item});
+}
+
+static void network_add_missing(void *ctx)
+{
+    gs_fleet_t *fleet = ctx;
+    const gs_undo_t *undo = &gs_network_of(fleet)->undo;
+    gs_network_add_missing(fleet, GS_RECORD_UNDO, undo->stored, sizeof undo->stored);
+    gs_pacer_of(fleet->config)->add_missing(fleet);
 }
 
 /* --- the node's port -------------------------------------------------------------------------------------------- */
@@ -189,24 +224,24 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
                                  .fast = port->fast,
                                  .fast_bytes = port->fast_bytes,
                                  .guard = on_guard};
-    gs_err_t err =
+    const gs_err_t err =
         gs_lean_init(&fleet->node, fleet->id, key, &node_port, fleet->image, fleet->image_len, at[NODE], parts[NODE]);
     if (err) {
         return err;
     }
     fleet->node.config.convex = true; /* not by the image, which older firmware must be able to read */
     gs_network_of(fleet)->first_crc = gs_answers_crc(fleet);
-    gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record};
+    gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record, network_add_missing};
     gs_network_of(fleet)->pacer = at[PACER];
     gs_pacer_of(config)->place(fleet, at + PACER, &guest.owner);
-    err = gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
+    (void)gs_update_open_samples(fleet, gs_node_room(&fleet->node), at[KEEP], guest);
     gs_fleet_set_trouble(fleet, GS_TROUBLE_CHECKPOINTS, !keeps);
     gs_network_read_numbers(fleet);
     welcome(fleet);
     if (gs_pacer_of(config)->carry) {
         gs_pacer_of(config)->carry(fleet);
     }
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_update_finish(fleet) != GS_OK || err != GS_OK);
+    (void)gs_update_finish(fleet);
     gs_node_skip_numbers(&fleet->node, fleet->reserved);
     gs_answers_open(fleet, parts[COPY] ? at[COPY] : NULL, gs_network_of(fleet)->first_crc);
     gs_pacer_of(config)->open(fleet);
@@ -427,6 +462,7 @@ static const gs_learner_t network_in_bursts = {.bytes = network_bytes,
                                                .open = network_open,
                                                .work = network_work,
                                                .guess = network_guess,
+                                               .repair = gs_fleet_repair_keep,
                                                .hear = network_hear,
                                                .meet = network_meet,
                                                .greet = gs_bursts_greet,
@@ -448,6 +484,7 @@ const gs_learner_t gs_learner_network = {.bytes = network_bytes,
                                          .open = network_open,
                                          .work = network_work,
                                          .guess = network_guess,
+                                         .repair = gs_fleet_repair_keep,
                                          .save = GS_IF_USED(GS_USES_PERIODIC, network_save),
                                          .hear = network_hear,
                                          .meet = network_meet,

@@ -32,6 +32,8 @@ typedef struct {
     void (*place)(gs_fleet_t *fleet, void *const *at, gs_log_owner_t *log);
     void (*on_record)(gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
     bool (*needs_record)(const gs_fleet_t *fleet, uint8_t kind, const uint8_t *data, size_t len);
+    /* For gs_keep_repair: store the records that the log lacks. */
+    void (*add_missing)(gs_fleet_t *fleet);
     /* Take over what an image with another model has left, before the flash gets the stamp of this one. */
     void (*carry)(gs_fleet_t *fleet);
     /* Start, once the samples and weights have been read. */
@@ -111,6 +113,9 @@ void gs_network_adopt(gs_fleet_t *fleet, const float *weights);
 
 /* Write a record if it differs from `held`, and then copy it there. Until then, the log still needs the old one. */
 void gs_network_store(gs_fleet_t *fleet, uint8_t kind, void *held, const void *data, size_t len);
+
+/* For a pacer's `add_missing`: write such a record, unless the log has it. */
+void gs_network_add_missing(gs_fleet_t *fleet, uint8_t kind, const void *held, size_t len);
 
 /* Say something to the node as its coordinator. */
 gs_err_t gs_fleet_tell(gs_fleet_t *fleet, uint8_t type, const uint8_t *payload, uint32_t len);

@@ -14,7 +14,6 @@ static void store_samples(gs_fleet_t *fleet, const gs_wish_t *wish, gs_sample_t 
     for (uint32_t copy = 0; copy <= wish->copies; ++copy) {
         gs_err_t err;
         const uint32_t place = put(&fleet->keep, &sample, &err);
-        gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
         if (place < fleet->keep.count) {
             gs_notes_add_sample(fleet, place);
         }
@@ -27,14 +26,13 @@ void gs_network_relabel_sample(gs_fleet_t *fleet, uint32_t place, uint8_t label)
 {
     gs_err_t err;
     (void)gs_keep_put(&fleet->keep, &(gs_sample_t){.number = fleet->keep.numbers[place], .label = label}, &err);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, err != GS_OK);
     gs_notes_add_sample(fleet, place);
 }
 
 void gs_network_remove_sample(gs_fleet_t *fleet, uint32_t place)
 {
     gs_keep_t *keep = &fleet->keep;
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_remove(keep, place) != GS_OK);
+    (void)gs_keep_remove(keep, place);
     gs_notes_add_sample(fleet, keep->count);
     if (place < keep->count) {
         gs_notes_add_sample(fleet, place);

@@ -15,7 +15,7 @@ void gs_network_write_numbers(gs_fleet_t *fleet)
     uint8_t bytes[4 + GS_AROUND_NOTE_BYTES];
     gs_store_u32(bytes, fleet->reserved);
     const size_t len = 4 + gs_around_pack(&fleet->around, bytes + 4);
-    gs_fleet_set_trouble(fleet, GS_TROUBLE_SAMPLES, gs_keep_write_note(&fleet->keep, bytes, len) != GS_OK);
+    (void)gs_keep_write_note(&fleet->keep, bytes, len);
 }
 
 void gs_network_read_numbers(gs_fleet_t *fleet)

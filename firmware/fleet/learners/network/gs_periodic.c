@@ -39,6 +39,11 @@ static bool periodic_needs_record(const gs_fleet_t *fleet, uint8_t kind, const u
            !memcmp(&gs_periodic_of(fleet)->taught, data, len);
 }
 
+static void periodic_add_missing(gs_fleet_t *fleet)
+{
+    gs_network_add_missing(fleet, GS_RECORD_TAUGHT, &gs_periodic_of(fleet)->taught, sizeof(gs_periodic_taught_t));
+}
+
 static void periodic_open(gs_fleet_t *fleet)
 {
     gs_periodic_t *pacer = gs_periodic_of(fleet);
@@ -287,6 +292,7 @@ const gs_pacer_t gs_pacer_periodic = {.list_parts = periodic_list_parts,
                                       .place = periodic_place,
                                       .on_record = periodic_on_record,
                                       .needs_record = periodic_needs_record,
+                                      .add_missing = periodic_add_missing,
                                       .open = periodic_open,
                                       .hear = gs_periodic_hear,
                                       .meet = gs_periodic_meet,
