@@ -12,7 +12,7 @@ from dataclasses import dataclass, fields, replace
 from typing import Final, Literal
 
 from gossamer.experiment._measurements import Measurements
-from gossamer.spec.constants import SEAL_BYTES
+from gossamer.spec.constants import SEAL_BYTES, Learner
 
 NodeLink = Literal["a serial line", "MQTT", "MQTT with TLS"]
 
@@ -144,13 +144,14 @@ def fleet_room(
 _APP_BYTES: Final = 0x180000  # of the program's partition, in every table
 
 # The flash for a backbone's constants. tests/fleet/esp_idf/test_program_size.py keeps these figures true.
-FREE_FLASH_BYTES: Final = _APP_BYTES - 300_000  # No program leaves more, since our portable code alone takes that.
-FREE_FLASH_BYTES_WITH_WIFI: Final = 300_000  # at a broker, on the board that needs the most drivers
-_CAMERA_FLASH_BYTES: Final = 65_000  # that a camera's drivers take beyond those
+FREE_FLASH_BYTES: Final = _APP_BYTES - 150_000  # No program leaves more, since our portable code alone takes that.
+# A program links one learner. These figures hold at a broker, on the board that needs the most drivers.
+_ROOM_AT_BROKER_BYTES: Final = {Learner.NETWORK: 335_000, Learner.EXAMPLES: 445_000, Learner.ANOMALY: 455_000}
+_CAMERA_FLASH_BYTES: Final = 70_000  # that a camera's drivers take beyond those
 _BROKER_FLASH_BYTES: Final = 125_000  # that MQTT, TLS and their network stack take beyond ESP-NOW
 
 
-def backbone_room_bytes(*, at_broker: bool, has_camera: bool) -> int:
-    """Return the flash that a starter's program leaves for a backbone's constants on any of its boards."""
-    room_bytes = FREE_FLASH_BYTES_WITH_WIFI - (_CAMERA_FLASH_BYTES if has_camera else 0)
+def backbone_room_bytes(learner: Learner, *, at_broker: bool, has_camera: bool) -> int:
+    """Return the flash that a starter's program with a learner leaves for a backbone's constants on any board."""
+    room_bytes = _ROOM_AT_BROKER_BYTES[learner] - (_CAMERA_FLASH_BYTES if has_camera else 0)
     return room_bytes if at_broker else room_bytes + _BROKER_FLASH_BYTES

@@ -162,11 +162,11 @@ def _check_constants(fleet: Fleet, arena_bytes: int, backbone_bytes: int, table_
     flash_bytes = backbone_bytes + table_bytes
     at_broker = is_at_broker(fleet.path.parent)
     has_camera = fleet.own.sense == "camera"
-    if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=at_broker, has_camera=has_camera)):
+    if flash_bytes > (room_bytes := backbone_room_bytes(fleet.kind, at_broker=at_broker, has_camera=has_camera)):
         link = "at a broker" if at_broker else "over ESP-NOW"
         what += f"; {link} the program's partition has only about {room_bytes:,} free"
         return Finding(what, fix, warns=True, excess=("flash", flash_bytes, room_bytes))
-    if flash_bytes > (room_bytes := backbone_room_bytes(at_broker=True, has_camera=has_camera)):
+    if flash_bytes > (room_bytes := backbone_room_bytes(fleet.kind, at_broker=True, has_camera=has_camera)):
         what += f"; that fits over ESP-NOW, but a program at a broker leaves only about {room_bytes:,}"
     return Finding(what)
 

@@ -1,16 +1,20 @@
 """Every starter fits its partition at a broker, and the room that is promised to a backbone exists.
 
-CI has no ESP-IDF. So a program's size is that of our portable code, compiled here, plus measured shares for the rest.
+CI has no ESP-IDF. So a program's size is that of our portable code, compiled here, plus shares for the rest. Only
+the first part is measured by these tests. The shares were measured once, and do not follow later changes of our port.
 """
 
 from __future__ import annotations
 
 import re
+import subprocess
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 
 import pytest
 
+from gossamer import toolchain
 from gossamer._starters import STARTS, begin
 from gossamer.cli import main
 from gossamer.experiment import FREE_FLASH_BYTES
@@ -18,8 +22,10 @@ from gossamer.experiment._room import backbone_room_bytes
 from gossamer.fleet._config.board import CODECS, BoardKind, Sense
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.named_boards import missing_part, named_boards
+from gossamer.fleet._esp_idf.linking import learner_definitions
 from gossamer.fleet._image.memory import check_backbone
 from gossamer.native import FIRMWARE
+from gossamer.spec.constants import Learner
 from tests.esphome.test_chip import xtensa_compiler
 from tests.fleet.esp_idf.portable_code import compile_sources, configure_components, linked_bytes, portable
 from tests.hil.idf.test_project import needs_cmake
@@ -51,13 +57,14 @@ FLEETS = [kind for kind, start in STARTS.items() if "flash" in start.commands[-1
 @dataclass(frozen=True)
 class Starter:
     sense: Sense
-    portable_bytes: int  # with the backbone
+    learner: Learner
+    portable_bytes: dict[Learner, int]  # with the backbone, for its own learner and for the others in its place
     constant_bytes: int  # of the backbone
 
-    def program_bytes(self) -> dict[str, int]:
+    def program_bytes(self, learner: Learner) -> dict[str, int]:
         """Return the size of the program at a broker, for each board that has the starter's sensor."""
         boards = {name: kind for name, kind in named_boards().items() if not missing_part(kind, self.sense)}
-        return {name: self.portable_bytes + other_bytes(self.sense, kind) for name, kind in boards.items()}
+        return {name: self.portable_bytes[learner] + other_bytes(self.sense, kind) for name, kind in boards.items()}
 
 
 def other_bytes(sense: Sense, board: BoardKind) -> int:
@@ -81,22 +88,38 @@ def starters(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Starter]:
     """Link the portable code of every starter. It also shows that GCC, which has crashed on it before, compiles it."""
     xtensa_compiler()
     objects: dict[tuple[Path, str], Path] = {}
+
+    def link(options: dict[Path, list[str]], project: Path, elf: Path) -> int:
+        # The programs share the objects of all sources that cannot tell them apart.
+        keys = {source: (source, _options_that_matter(source, words)) for source, words in options.items()}
+        missing = {source: words for source, words in options.items() if keys[source] not in objects}
+        elf.parent.mkdir()
+        objects.update(zip(map(keys.get, missing), compile_sources(missing, elf.parent), strict=True))
+        return linked_bytes([objects[key] for key in keys.values()], project.glob("main/*.c"), elf)
+
     found = {}
     for kind in FLEETS:
         folder = tmp_path_factory.mktemp(kind)
         begin(folder / "mine", kind)
         file, out = folder / "mine" / STARTS[kind].file, folder / "out"
         assert main(["fleet", "build", str(file), "--out", str(out)]) == 0
+        fleet, sizes = load_fleet(file), {}
         options = portable(configure_components(out, folder / "build"))
-        # The starters share the objects of all sources that cannot tell them apart.
-        keys = {source: (source, _options_that_matter(source, words)) for source, words in options.items()}
-        missing = {source: words for source, words in options.items() if keys[source] not in objects}
-        objects |= zip(map(keys.get, missing), compile_sources(missing, folder), strict=True)
-        application = (folder / "mine/main").glob("*.c")
-        size_bytes = linked_bytes([objects[key] for key in keys.values()], application, folder / "portable.elf")
-        fleet = load_fleet(file)
-        found[kind] = Starter(fleet.own.sense, size_bytes, check_backbone(fleet)[1])
+        for learner in Learner:
+            elf = folder / learner.name / "portable.elf"
+            sizes[learner] = link(options if learner is fleet.kind else _with(learner, options), file.parent, elf)
+            symbols = subprocess.check_output([toolchain.find().tool("nm"), elf], text=True)
+            assert re.findall(r" gs_learner_(network|examples|anomaly)\b", symbols) == [learner.name.lower()]
+        found[kind] = Starter(fleet.own.sense, fleet.kind, sizes, check_backbone(fleet)[1])
     return found
+
+
+def _with(learner: Learner, options: dict[Path, list[str]]) -> dict[Path, list[str]]:
+    (definition,) = learner_definitions(learner)
+    return {
+        source: [f"-D{definition}" if word.startswith("-DGS_ONLY_LEARNER") else word for word in words]
+        for source, words in options.items()
+    }
 
 
 def _options_that_matter(source: Path, words: list[str]) -> str:
@@ -105,24 +128,27 @@ def _options_that_matter(source: Path, words: list[str]) -> str:
 
 
 def check_partition(starters: dict[str, Starter]) -> None:
-    sizes = {(kind, board): size for kind, one in starters.items() for board, size in one.program_bytes().items()}
+    sizes = {
+        (kind, board): size for kind, one in starters.items() for board, size in one.program_bytes(one.learner).items()
+    }
     assert {("words", "esp32-s3-box-3"), ("camera", "m5stack-cores3"), ("meter", "xiao-esp32s3")} <= sizes.keys()
     left = {program: PARTITION_BYTES - size for program, size in sizes.items()}
     assert {program: size for program, size in left.items() if size < OWNER_BYTES} == {}
 
 
 def check_backbone_room(starters: dict[str, Starter]) -> None:
-    for has_camera in False, True:
+    for learner, has_camera in product(Learner, (False, True)):
         chosen = [one for one in starters.values() if (one.sense == "camera") == has_camera]
-        largest = max(max(one.program_bytes().values()) - one.constant_bytes for one in chosen)
+        largest = max(max(one.program_bytes(learner).values()) - one.constant_bytes for one in chosen)
         for at_broker, saved in (True, 0), (False, WORDS_AT_BROKER_BYTES - WORDS_OVER_ESP_NOW_BYTES):
             room = PARTITION_BYTES - largest + saved
-            assert room - SLACK_BYTES <= backbone_room_bytes(at_broker=at_broker, has_camera=has_camera) <= room
+            stated = backbone_room_bytes(learner, at_broker=at_broker, has_camera=has_camera)
+            assert room - SLACK_BYTES <= stated <= room, (learner, at_broker, has_camera)
 
 
 def check_refusal(starters: dict[str, Starter]) -> None:
     """No backbone that could link is refused, even if the rest of the program took nothing."""
-    room = PARTITION_BYTES - min(one.portable_bytes - one.constant_bytes for one in starters.values())
+    room = PARTITION_BYTES - min(min(one.portable_bytes.values()) - one.constant_bytes for one in starters.values())
     assert room <= FREE_FLASH_BYTES <= room + 2 * SLACK_BYTES
 
 
@@ -135,9 +161,8 @@ def test_the_starters_leave_room_for_the_owner_and_for_a_backbone(starters: dict
 
 def test_the_manual_states_the_room_that_the_build_checks() -> None:
     page = (FIRMWARE.parent / "docs/hardware/profiles.md").read_text("utf-8")
-    rows = re.findall(r"^\| (?:a microphone or sensor|a camera) \| ([\d,]+) \| ([\d,]+) \|$", page, re.MULTILINE)
-    assert rows == [
-        tuple(f"{backbone_room_bytes(at_broker=at_broker, has_camera=has_camera):,}" for at_broker in (False, True))
-        for has_camera in (False, True)
-    ]
+    for learner in Learner:
+        columns = product((False, True), repeat=2)
+        rooms = (backbone_room_bytes(learner, at_broker=broker, has_camera=camera) for camera, broker in columns)
+        assert f"| `{learner.name.lower()}` | {' | '.join(f'{room:,}' for room in rooms)} |" in page.splitlines()
     assert f"{FREE_FLASH_BYTES:,}" in page and f"{PARTITION_BYTES - FREE_FLASH_BYTES:,}" in page

@@ -133,11 +133,11 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
     assert "PSRAM" not in fit(pooling(200)) and "warning" not in (said := fit(pooling(220)))
     assert mentions(said, "135,000", "PSRAM")
     assert mentions(fit(pooling(264), "boards.module=n8r8"), "warning", "backbone", "180,000")
-    assert mentions(fit(dense((1, 32, 32, 3), 140)), "warning", "flash", "360,000")  # 430,080 bytes of weights
+    assert mentions(fit(dense((1, 32, 32, 3), 170)), "warning", "flash", "500,000")  # 522,240 bytes of weights
     with pytest.raises(RunError, match="300,000.*smaller backbone"):
         fit(pooling(294), "fleet.keep=1024")
-    with pytest.raises(RunError, match=r"net.tflite.*1,3\d\d,\d+ bytes of flash"):
-        fit(dense((1, 32, 32, 3), 430))
+    with pytest.raises(RunError, match=r"net.tflite.*1,4\d\d,\d+ bytes of flash"):
+        fit(dense((1, 32, 32, 3), 470))
 
 
 @pytest.mark.long
@@ -148,11 +148,11 @@ def test_the_flash_for_a_backbone_depends_on_the_link_of_the_project(tmp_path: P
 
     (tmp_path / "CMakeLists.txt").touch()
     (tmp_path / "sdkconfig.defaults").write_text("CONFIG_GOSSAMER_RADIO=y\n")
-    assert not (found := fit(100)).obstacles() and "warning" not in found.report()
-    assert mentions(found.report(), "the backbone takes", "fits over ESP-NOW", "broker", "235,000")
+    assert not (found := fit(140)).obstacles() and "warning" not in found.report()
+    assert mentions(found.report(), "the backbone takes", "fits over ESP-NOW", "broker", "375,000")
     (tmp_path / "sdkconfig").write_text("# CONFIG_GOSSAMER_RADIO is not set\n")
-    assert mentions((found := fit(100)).report(), "warning", "at a broker", "235,000") and found.obstacles()
-    assert "broker" not in fit(70).report()
+    assert mentions((found := fit(140)).report(), "warning", "at a broker", "375,000") and found.obstacles()
+    assert "broker" not in fit(110).report()
 
 
 @pytest.mark.long

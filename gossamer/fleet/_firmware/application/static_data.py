@@ -47,7 +47,7 @@ def data_obstacles(fleet: Fleet, image: bytes, program: Program, settings: Mappi
     free_bytes = _SKETCH_FLASH_BYTES
     if not program.is_sketch:
         free_bytes = backbone_room_bytes(
-            at_broker=is_at_broker(fleet.path.parent), has_camera=fleet.own.sense == "camera"
+            fleet.kind, at_broker=is_at_broker(fleet.path.parent), has_camera=fleet.own.sense == "camera"
         )
     free_bytes -= backbone_bytes + rules_memory(fleet.rules, fleet.own.peers_max).table_bytes
     if _sum(constants) > free_bytes >= 0:
