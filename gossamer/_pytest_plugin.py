@@ -49,7 +49,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--gossamer-overwrite",
         action="store_true",
-        help="Erase them even if they belong to another fleet, or hold other firmware.",
+        help="Erase them even if they hold a fleet's lessons, belong to another fleet, or hold other firmware.",
     )
     group.addoption(
         "--gossamer-run-on",

@@ -129,6 +129,17 @@ class Board:
         return self.runs_experiment and entry in _BARE_ENTRIES
 
     @property
+    def has_foreign_program(self) -> bool:
+        """Tell whether its program is neither a fleet's nor one of Gossamer's own nodes."""
+        is_renamed = bool(self.table and self.program) and not self.program.startswith("gossamer_")
+        return self.has_other_firmware and (is_renamed or not self.has_node_program)
+
+    @property
+    def is_only_node(self) -> bool:
+        """Tell whether it is an experiment's node that has no samples of a fleet left."""
+        return self.was_lent and not self.has_foreign_program and not self.stores["samples"].in_use
+
+    @property
     def is_erased(self) -> bool:
         """Tell whether it has no program, identity or samples, as after `esptool erase-flash`."""
         return not (self.table or self.has_other_firmware or self.identity or self.has_learned)

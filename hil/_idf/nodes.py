@@ -128,7 +128,7 @@ def _concern(board: Board) -> str | None:
     if backup_folder(board.mac).is_dir():
         hint = "`gossamer board list --check` restores it"
         return f"{board} has not got its program back from an interrupted command, and will lose it ({hint})"
-    if board.has_other_firmware and not board.has_node_program:
+    if board.has_foreign_program:
         return f"{board} holds other firmware, which will be overwritten (unplug it, or choose boards with --port)"
     if board.runs_experiment and not board.table and board.tag is not None and board.stores["samples"].in_use:
         return f"{board} still holds its samples as board {board.tag.number} of a fleet, and will lose them"

@@ -17,10 +17,16 @@ import pytest
 from gossamer.hil import Port
 from gossamer.hil.stream import SerialStream
 from gossamer.hil.usb import UsbBench
+from gossamer.toolchain import pack_identity
 from tests.hil.rom import Rom
 
 # From partitions.fleet-4mb.csv.
 NVS, SAMPLES, IDENTITY, IMAGE, APP, CHECKPOINTS = 0x9000, 0x40000, 0xF0000, 0x100000, 0x200000, 0x380000
+# The bare-metal node by its places in the flash: a program with its entry point over the table, and an identity.
+BARE_NODE = {
+    0: (b"\xe9\x03\x02\x2f" + struct.pack("<I", 0x40374000)).ljust(0x10000, b"\x01"),
+    IDENTITY: pack_identity(5, 100, bytes(32)).ljust(0x1000, b"\xff"),
+}
 PSRAM_CAP, SPI_W0 = 0x60007054, 0x60002058  # as in tests/hil/test_modules.py
 PROGRAM = bytes(range(1, 256)) * 40
 _MAP = """

@@ -182,6 +182,16 @@ def test_other_devices_are_left_alone_and_foreign_firmware_needs_consent(usb_des
     assert supply.opens == 0
 
 
+def test_python_overwrites_foreign_firmware_only_with_consent(usb_desk, monkeypatch):
+    desk = usb_desk(2)
+    desk.attach(monkeypatch)
+    sketch = upload_sketch(desk.boards[1])
+    with pytest.raises(gs.GossamerError, match="other firmware"):
+        gs.run("small.toml", "hil", show=False)
+    assert desk.boards[1].flash[:0x10000] == sketch
+    assert gs.run("small.toml", "hil", yes=True, show=False).rounds == 5
+
+
 def test_a_second_job_takes_the_free_boards_and_keeps_them_when_it_resumes(usb_desk):
     desk = usb_desk(5)
     hold = in_round(1, lambda board: setattr(board, "busy_until_s", time.monotonic() + 500))

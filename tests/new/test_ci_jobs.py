@@ -61,6 +61,7 @@ def test_the_workflow_for_boards_is_started_by_hand_and_allows_no_restart(new, c
     workflow = yaml.safe_load(Path(".github/workflows/boards.yml").read_text())
     assert workflow[True] == "workflow_dispatch"  # YAML reads `on` as true.
     (command,) = [step["run"] for step in workflow["jobs"]["boards"]["steps"] if "--on hil" in step.get("run", "")]
+    assert "--yes" not in Path(".github/workflows/boards.yml").read_text()  # A job overwrites no foreign program.
     assert main(command.replace("--on hil", "--on host --set experiment.rounds=2").split()[2:]) == 0
     assert "passed: no unscheduled restart; --max-restarts allows 0" in capsys.readouterr().out
 

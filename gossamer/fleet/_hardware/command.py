@@ -224,7 +224,7 @@ def _plan(
                 result.errors[placement.board.port] = error
                 break  # the number that it would have got is free again
         else:
-            result.placements = _with_losses(request.out, placements)
+            result.placements = [_with_consent(request, one) for one in _with_losses(request.out, placements)]
             break
     for placement in result.placements:
         dialog.say(placement.describe(may_lose=request.replace))
@@ -242,7 +242,7 @@ def _with_kind(placement: Placement, kinds: Kinds) -> Placement:
 
 
 def _with_losses(out: Path, placements: Sequence[Placement]) -> list[Placement]:
-    """Add what each board loses on the way to the folder's newest release. The owner agreed when that was built."""
+    """Add what each board loses on the way to the folder's newest release."""
     store = Store(out)
 
     @cache
@@ -254,6 +254,14 @@ def _with_losses(out: Path, placements: Sequence[Placement]) -> list[Placement]:
         replace(one, losses=losses(one.board.newest_release)) if one.keeps and not one.is_ahead else one
         for one in placements
     ]
+
+
+def _with_consent(request: FlashRequest, placement: Placement) -> Placement:
+    """Ask before a taught board gets an earlier build's losses, unless this command has --replace too."""
+    if request.replace or not (placement.losses and placement.board.has_learned):
+        return placement
+    concern = f"{placement.board} will lose {', and also '.join(placement.losses)}"
+    return replace(placement, concerns=(*placement.concerns, concern))
 
 
 def _build_folder(request: FlashRequest, register: Register, placements: Sequence[Placement]) -> Iterator[str]:

@@ -185,13 +185,15 @@ def _substitute(boards: Sequence[Board], numbers: dict[str, int], register: Regi
 def _concerns(board: Board, marks: Marks, number: int, keeps: bool, is_ahead: bool) -> Iterator[str]:
     """Yield what the owner must agree to."""
     proven = marks.proven_number(board)
+    if board.is_only_node and not keeps:
+        return
     stranger = None if keeps else board.identity or board.tag
     if stranger is not None:
         yield (
             f"{board} is board {stranger.number} of another fleet or experiment, and will lose what it has "
             "learned there (if it belongs to this fleet, name its folder with --out)"
         )
-    elif board.was_lent or (board.has_other_firmware and not keeps):
+    elif board.has_foreign_program and (board.was_lent or not keeps):
         yield f"{board} holds other firmware, which will be overwritten"
     if not keeps and stranger is None and board.has_learned:
         yield (

@@ -26,7 +26,7 @@ from gossamer.hil._idf import contents
 from gossamer.hil._idf.sectors import Sectors
 from gossamer.toolchain import pack_identity
 from tests.fleet.firmware.test_build import git_would_add
-from tests.fleet.flashing import CHECKPOINTS, IDENTITY, IMAGE, NVS, SAMPLES, install_idf, table_bytes
+from tests.fleet.flashing import BARE_NODE, CHECKPOINTS, IDENTITY, IMAGE, NVS, SAMPLES, install_idf, table_bytes
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 
@@ -176,6 +176,41 @@ def test_a_loan_to_an_experiment_costs_the_weights_but_no_sample(board: Board) -
     board.run("flash", WASHER, "--yes")
     assert board.flash.startswith(LESSONS, SAMPLES) and board.flash.startswith(ERASED, CHECKPOINTS)
     assert board.flash.startswith((OUT / "identity-0.bin").read_bytes(), IDENTITY)
+
+
+@long
+@pytest.mark.parametrize("consent", ["--yes", "--replace"])
+def test_a_loss_that_an_earlier_build_accepted_needs_consent_at_the_board(consent: str, board: Board) -> None:
+    longer = "--set=fleet.front.window=64"
+    board.run("build", WASHER, longer, "--replace")
+    before = bytes(board.flash)
+    assert mentions(board.run("flash", WASHER, longer, code=2), MAC, "will lose", "all its samples", "--yes")
+    assert board.flash == before
+    board.run("flash", WASHER, longer, consent)
+    assert board.flash.startswith((OUT / "experiment.bin").read_bytes(), IMAGE)
+
+
+@long
+def test_an_untaught_board_takes_such_a_build_unasked(board: Board) -> None:
+    board.put(SAMPLES, ERASED * 4)
+    board.run("build", WASHER, "--set=fleet.front.window=64", "--replace")
+    board.run("flash", WASHER, "--set=fleet.front.window=64")
+
+
+@long
+def test_a_node_needs_consent_only_for_the_lessons_of_another_fleet(board: Board) -> None:
+    def lend() -> None:
+        for at, data in BARE_NODE.items():
+            board.put(at, data)
+
+    lend()
+    assert "will lose" in board.run("flash", DRYER, code=2)
+    board.run("flash", WASHER)
+    assert board.flash.startswith(LESSONS, SAMPLES)
+    lend()
+    board.put(SAMPLES, ERASED * 4)
+    board.put(CHECKPOINTS, WEIGHTS)  # A node keeps its own.
+    board.run("flash", DRYER)
 
 
 def lose_keys(board: Board, *more: str) -> None:

@@ -18,7 +18,7 @@ from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._hardware.usb import air, link
 from gossamer.fleet._traces.synthetic.voices import synthetic_traces
 from gossamer.toolchain import pack_identity
-from tests.fleet.flashing import IDENTITY, SAMPLES
+from tests.fleet.flashing import BARE_NODE, IDENTITY, SAMPLES
 from tests.fleet.hardware.usb_boards import BY_BROWNOUT, build_with_hooks, usb_boards
 from tests.fleet.releasing import needs_mbedtls
 from tests.fleet.sensors import RATE_HZ, write_fleet
@@ -206,6 +206,23 @@ def test_a_board_of_another_fleet_is_erased_only_on_request(start, chips, set_op
     set_options(ports=[str(chips[1].path)], overwrite=True)
     start()
     assert chips[1].number == 0 and not chips[1].flash.startswith(b"lessons", SAMPLES + 0x20000)
+
+
+def test_the_lessons_of_the_projects_own_board_are_erased_only_on_request(start, chips, set_options, project):
+    assert main(["fleet", "build", str(project / "fleet.toml")]) == 0
+    chips[0].put(IDENTITY, (project / "out/identity-1.bin").read_bytes())
+    chips[0].put(SAMPLES + 0x20000, b"lessons")
+    assert mentions(error_of(start), "port0", "board 1 of this fleet", "--gossamer-overwrite") and not chips[0].written
+    set_options(overwrite=True)
+    start()
+    assert not chips[0].flash.startswith(b"lessons", SAMPLES + 0x20000)
+
+
+def test_an_experiments_node_needs_no_consent(start, chips):
+    for at, data in BARE_NODE.items():
+        chips[0].put(at, data)
+    start()
+    assert chips[0].number == 0
 
 
 def write_a_command(project):

@@ -119,11 +119,11 @@ def _admit(options: BenchOptions, fleet: Fleet, boards: Sequence[Board]) -> list
 
 
 def _concern(board: Board, marks: Marks) -> str | None:
-    """Say what a board holds, unless that is nothing, an earlier test or the project's own fleet."""
+    """Say what a board holds, unless that is nothing, a node, an earlier test or the project's untaught fleet."""
     if board.was_lent:
-        return "holds other firmware"
-    if marks.proven_number(board) is not None:
-        return None
+        return None if board.is_only_node else "holds other firmware"
+    if (number := marks.proven_number(board)) is not None:
+        return f"holds what it has learned as board {number} of this fleet" if board.has_learned else None
     has_owner = board.identity is not None and board.identity.owner  # Flashing by hand leaves an earlier tag in place.
     if board.tag is not None and board.tag.fingerprint == _UNDER_TEST and not has_owner:
         return None
