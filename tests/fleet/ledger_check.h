@@ -140,6 +140,7 @@ static void check_flash(const gs_ledger_t *ledger, const gs_flash_driver_t *copy
     gs_ledger_open(&reopened, &ledger->owner, copy, memory);
     CHECK(!reopened.was_damaged);
     CHECK(reopened.held == ledger->held);
+    CHECK(reopened.first_unexposed == ledger->first_unexposed);
     for (uint8_t slot = 0; slot < GS_SLOTS; ++slot) {
         if (ledger->sources[slot].have) {
             const uint8_t found = same_source(&reopened, ledger, slot);

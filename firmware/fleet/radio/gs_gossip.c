@@ -191,6 +191,7 @@ void gs_topic_tell_everybody(gs_topic_t *topic)
 void gs_topic_hear(gs_topic_t *topic, uint16_t board, bool agrees)
 {
     gs_contact_t *contact = topic_admit(topic, board, false);
+    topic->has_agreement = topic->has_agreement || agrees;
     if (contact && agrees) {
         contact->duty = GS_DUTY_NONE;
         contact->is_new = false;
@@ -311,6 +312,7 @@ void gs_topic_update(gs_topic_t *topic, uint32_t digest)
     }
     topic_set_digest(topic, digest);
     topic->witnesses_count = 0;
+    topic->has_agreement = false;
     for (gs_contact_t *contact = topic->contacts; contact < topic->contacts + topic->count; ++contact) {
         contact->difference = 0; /* This may be the very change that its greeting showed. The next one will tell. */
         if (contact->duty == GS_DUTY_DOUBT) {
@@ -342,6 +344,7 @@ void gs_gossip_hear_digest(gs_gossip_t *gossip, gs_topic_number_t number, uint16
     }
     contact->difference = difference;
     contact->has_digest = digest != 0;
+    topic->has_agreement = topic->has_agreement || digest == own;
 }
 
 bool gs_topic_is_known_to(gs_topic_t *topic, uint16_t board)

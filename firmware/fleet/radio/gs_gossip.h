@@ -76,6 +76,7 @@ typedef struct {
     uint32_t doubted_ms;                     /* when a board was last told because of a doubt */
     uint16_t witnesses[GS_GOSSIP_WITNESSES]; /* boards that were overheard to agree since the last change */
     uint16_t witnesses_count;
+    bool has_agreement; /* Some board has had this digest since the last change. The owner may clear it. */
     uint32_t count;
     gs_contact_t contacts[GS_GOSSIP_CONTACTS];
 } gs_topic_t;

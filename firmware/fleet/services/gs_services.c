@@ -60,6 +60,16 @@ gs_frame_t gs_fleet_next_frame(gs_fleet_t *fleet, uint8_t type, uint16_t to, con
                         .payload = payload};
 }
 
+void gs_owner_log_spared(const gs_fleet_t *fleet, uint32_t samples)
+{
+    if (samples > 0) {
+        gs_owner_log(fleet,
+                     "this board keeps # samples that it had not shared when it heard of `forget`; repeat `forget` to "
+                     "remove them too",
+                     samples, 0);
+    }
+}
+
 void gs_fleet_greet(gs_fleet_t *fleet)
 {
     fleet->here_ms = gs_fleet_now(fleet) - GS_HERE_MS;

@@ -40,6 +40,9 @@ void gs_fleet_set_trouble(gs_fleet_t *fleet, uint32_t trouble, bool is_so);
 /* Log a text with a number in the place of each '#', or an ordinal such as "2nd" in that of each '@'. */
 void gs_owner_log(const gs_fleet_t *fleet, const char *form, uint32_t first, uint32_t second);
 
+/* Log how many samples this board has kept although it was forgotten, if there are any. */
+void gs_owner_log_spared(const gs_fleet_t *fleet, uint32_t samples);
+
 /* Return a message of one frame with this board's next number. HERE and the owner's messages go to GS_COORDINATOR. */
 gs_frame_t gs_fleet_next_frame(gs_fleet_t *fleet, uint8_t type, uint16_t to, const uint8_t *payload, size_t len);
 

@@ -382,7 +382,7 @@ gs_entry_t *gs_ledger_insert(gs_ledger_t *ledger, uint8_t slot, const gs_offer_t
     const uint32_t name = offer->label == GS_ASIDE ? offer->name : 0;
     ledger->entries[place] =
         (gs_entry_t){offer->version, offer->replaces, crc, {name}, slot, offer->label, offer->quiet};
-    memcpy(gs_ledger_features(ledger, place), offer->features, row_bytes);
+    memmove(gs_ledger_features(ledger, place), offer->features, row_bytes); /* A draft may replace itself. */
     gs_source_t *source = &ledger->sources[slot];
     source->have = offer->version > source->have ? offer->version : source->have;
     ++ledger->changes;
@@ -415,19 +415,17 @@ static bool is_listed(uint32_t crc, const uint8_t *crcs, uint32_t count)
     return count > 0;
 }
 
-/* This board was forgotten, with all that it was taught before it heard of that. The source `known` is left to the caller. Sources
+/* This board was forgotten, with all its exposed lessons. The source `known` is left to the caller. Sources
    that this board got from neighbours stay, because they may be from after the request. */
 static void forget_own_lessons(gs_ledger_t *ledger, uint8_t known)
 {
-    const uint32_t before = ledger->held;
-    gs_ledger_drop_drafts(ledger);
+    ledger->spared = (uint16_t)gs_ledger_spare_unexposed(ledger);
     for (uint8_t slot = 0; slot < GS_SOURCES_MAX; ++slot) {
         const gs_source_t *source = &ledger->sources[slot];
         if (slot != known && source->have && source->marks & GS_SOURCE_BEGUN) {
             forget_source(ledger, slot, source->have);
         }
     }
-    ledger->was_forgotten |= ledger->held < before;
 }
 
 bool gs_ledger_restrict(gs_ledger_t *ledger, uint16_t board, uint32_t life, uint32_t after, uint32_t upto,

@@ -116,20 +116,20 @@ typedef struct {
     gs_source_t sources[GS_SLOTS];
     gs_entry_t *entries; /* and the features: by place; there is one place more than `shard_max` */
     uint8_t *features;
-    uint16_t *order;    /* the places in use, by label and then by features */
-    uint32_t held;      /* entries */
-    uint32_t count;     /* of those that are not set aside, which come first */
-    uint32_t changes;   /* counts the changes of entries and of sources */
-    uint8_t own;        /* the slot of this board's source, or GS_NO_SOURCE */
-    uint8_t heir;       /* the slot of the source that receives copies of rescued entries, or GS_NO_SOURCE */
-    uint8_t lost;       /* GS_KEEP_...: what a new image cost */
-    bool is_updated;    /* the flash was of another image */
-    bool is_crowded;    /* a source found no slot */
-    bool is_vouched;    /* The time of drafts is over. */
-    bool is_own_new;    /* the source began after this start */
-    bool was_forgotten; /* this board, which cost samples that the others had not seen; the owner clears it */
-    bool was_damaged;   /* the flash, at this start */
-    bool is_merging;    /* this board's earlier sources into `own` */
+    uint16_t *order;  /* the places in use, by label and then by features */
+    uint32_t held;    /* entries */
+    uint32_t count;   /* of those that are not set aside, which come first */
+    uint32_t changes; /* counts the changes of entries and of sources */
+    uint16_t spared;  /* samples that this board kept when it heard that it was forgotten; the owner clears it */
+    uint8_t own;      /* the slot of this board's source, or GS_NO_SOURCE */
+    uint8_t heir;     /* the slot of the source that receives copies of rescued entries, or GS_NO_SOURCE */
+    uint8_t lost;     /* GS_KEEP_...: what a new image cost */
+    bool is_updated;  /* the flash was of another image */
+    bool is_crowded;  /* a source found no slot */
+    bool is_vouched;  /* The time of drafts is over. */
+    bool is_own_new;  /* the source began after this start */
+    bool was_damaged; /* the flash, at this start */
+    bool is_merging;  /* this board's earlier sources into `own` */
     bool has_roster;
     bool has_checksums; /* false while the flash is that of firmware before 0.6.0 */
     bool is_loading;
@@ -142,9 +142,10 @@ typedef struct {
     uint32_t lesson_number; /* the greatest so far */
     bool is_lesson_open;    /* The next sample that is not quiet belongs to the newest lesson. */
     bool is_lesson_unsaved;
-    uint64_t present;      /* the boards that are there */
-    uint64_t incomplete;   /* a bit per slot whose source may have lost entries; 0 once the ledger is open */
-    gs_ledger_gaps_t gaps; /* the checksum that was stored last */
+    uint64_t first_unexposed; /* the life and the version from which on lessons are not exposed; 0: all are */
+    uint64_t present;         /* the boards that are there */
+    uint64_t incomplete;      /* a bit per slot whose source may have lost entries; 0 once the ledger is open */
+    gs_ledger_gaps_t gaps;    /* the checksum that was stored last */
     uint8_t *record;
     gs_log_t log;
 } gs_ledger_t;
@@ -258,6 +259,9 @@ bool gs_ledger_publish(gs_ledger_t *ledger, uint32_t random);
 /* Share one rescued entry as a copy; returns whether there was any, and a slot for it. Call this only while the ledger has all
    that the neighbours have, or an entry that was withdrawn could return. */
 bool gs_ledger_share_rescued(gs_ledger_t *ledger, uint32_t random);
+
+/* A neighbour has an equal ledger, so a later request to forget this board removes the lessons that it has shared so far. */
+void gs_ledger_expose(gs_ledger_t *ledger);
 
 /* Remove all entries of a board, including those that have not arrived yet. Returns how many it held. */
 uint32_t gs_ledger_forget(gs_ledger_t *ledger, uint16_t board);

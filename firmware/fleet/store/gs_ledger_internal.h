@@ -13,6 +13,7 @@
 /* These two are laid out as ENTRY and REMOVAL. Older firmware must not apply them to the shared source of the same name. */
 #define RECORD_RESCUED_ENTRY 22u
 #define RECORD_RESCUED_REMOVAL 23u
+#define RECORD_EXPOSURE 31u
 #define VERSION_END 0xFFF00000u /* a source that comes this far is replaced */
 #define FORGET_SKIPS 0x10000u   /* Forgetting a source skips at least so many versions, to a multiple of this. */
 #define SOURCES_CROWDED 56u     /* From so many sources with entries on, none is begun without need. */
@@ -90,6 +91,22 @@ uint8_t gs_ledger_slot_of_record(const gs_ledger_t *ledger, uint8_t kind, const 
 
 /* Remove the first draft if it has become an entry already. */
 void gs_ledger_drop_published(gs_ledger_t *ledger);
+
+/* Replace one of this board's entries or drafts by a new draft. */
+void gs_ledger_redraft(gs_ledger_t *ledger, const gs_entry_t *entry);
+
+/* --- gs_ledger_exposure.c --------------------------------------------------------------------------------------- */
+
+void gs_ledger_store_exposure(gs_ledger_t *ledger, uint64_t first_unexposed);
+
+/* Call this before a lesson becomes an entry of this board's source. */
+void gs_ledger_see_lesson(gs_ledger_t *ledger, uint8_t slot, uint32_t version);
+
+/* Make drafts of the lessons that are not exposed, and drop the quiet drafts. Returns the number of drafts. */
+uint32_t gs_ledger_spare_unexposed(gs_ledger_t *ledger);
+
+/* Remove the last draft if the power went before the entry that it replaces was removed. */
+void gs_ledger_drop_redrafted(gs_ledger_t *ledger);
 
 /* --- gs_ledger_undo.c ------------------------------------------------------------------------------------------- */
 

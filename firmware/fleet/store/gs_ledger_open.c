@@ -53,6 +53,8 @@ static bool ledger_needs(void *ctx, uint8_t kind, const uint8_t *data, size_t le
     if (!is_of_ledger(ledger, kind, data, len)) {
         return (kind == RECORD_START && len == sizeof ledger->stamp && memcmp(data, &ledger->stamp, len) == 0) ||
                (kind == RECORD_ROSTER && len == sizeof ledger->roster && memcmp(data, &ledger->roster, len) == 0) ||
+               (kind == RECORD_EXPOSURE && len == sizeof ledger->first_unexposed &&
+                memcmp(data, &ledger->first_unexposed, len) == 0) ||
                (kind == RECORD_LESSON && gs_ledger_find_lesson(ledger, data, len) < ledger->lesson_count);
     }
     const uint8_t slot = gs_ledger_slot_of_record(ledger, kind, data);
@@ -95,6 +97,9 @@ static void load_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len
     if (kind == RECORD_ROSTER && len == sizeof ledger->roster) {
         memcpy(&ledger->roster, data, len);
         ledger->has_roster = true;
+    }
+    if (kind == RECORD_EXPOSURE && len == sizeof ledger->first_unexposed) {
+        memcpy(&ledger->first_unexposed, data, len);
     }
     if (kind == RECORD_LESSON && len == sizeof(gs_ledger_lesson_t)) {
         gs_ledger_lesson_t lesson;
@@ -162,6 +167,7 @@ static void finish_changes(gs_ledger_t *ledger)
     if (ledger->held > ledger->owner.config->shard_max) {
         gs_ledger_drop_published(ledger);
     }
+    gs_ledger_drop_redrafted(ledger);
     gs_ledger_make_room(ledger);
 }
 

@@ -106,9 +106,22 @@ static gs_entry_t *append(gs_ledger_t *ledger, gs_offer_t offer, bool is_draft, 
         offer.after = ledger->sources[slot].have;
         offer.version = offer.after + 1;
         offer.replaces = old && old->source == slot ? old->version : 0;
+        if (!is_draft && !offer.quiet) {
+            gs_ledger_see_lesson(ledger, slot, offer.version);
+        }
         gs_ledger_store_entry(ledger, slot, &offer);
     } while (!is_draft && ledger->own == GS_NO_SOURCE);
     return gs_ledger_insert(ledger, slot, &offer);
+}
+
+void gs_ledger_redraft(gs_ledger_t *ledger, const gs_entry_t *entry)
+{
+    const uint32_t number = entry->number;
+    const bool is_draft = entry->source == GS_DRAFTS;
+    append(ledger, gs_ledger_offer(ledger, entry), true, is_draft ? entry : NULL, 0)->number = number;
+    if (!is_draft) {
+        gs_ledger_remove_entry(ledger, entry);
+    }
 }
 
 gs_entry_t *gs_ledger_add(gs_ledger_t *ledger, uint8_t label, bool quiet, const uint8_t *features,

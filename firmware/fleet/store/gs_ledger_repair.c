@@ -8,6 +8,7 @@
 /* Each shared source has a checksum, and it and the drafts have a record with their `have`. */
 enum {
     LEDGER_ITEM_STAMP,
+    LEDGER_ITEM_EXPOSURE,
     LEDGER_ITEM_GAPS,
     LEDGER_ITEM_HAVES = LEDGER_ITEM_GAPS + GS_SOURCES_MAX,
     LEDGER_ITEM_LESSONS = LEDGER_ITEM_HAVES + GS_RESCUED,
@@ -25,6 +26,9 @@ static uint32_t repair_item_of(void *ctx, uint8_t kind, const uint8_t *data, siz
     const gs_ledger_t *ledger = ctx;
     if (kind == RECORD_START || kind == RECORD_ROSTER) {
         return kind == RECORD_START ? LEDGER_ITEM_STAMP : repair_roster_item(ledger);
+    }
+    if (kind == RECORD_EXPOSURE) {
+        return LEDGER_ITEM_EXPOSURE;
     }
     if (kind == RECORD_GAPS) {
         gs_ledger_gaps_t gaps;
@@ -74,6 +78,8 @@ static void repair_store_item(void *ctx, uint32_t item)
     }
     if (item == LEDGER_ITEM_STAMP) {
         gs_ledger_store_record(ledger, RECORD_START, &ledger->stamp, sizeof ledger->stamp);
+    } else if (item == LEDGER_ITEM_EXPOSURE) {
+        gs_ledger_store_exposure(ledger, ledger->first_unexposed);
     } else if (item < LEDGER_ITEM_HAVES) {
         gs_ledger_store_present_gaps(ledger, (uint8_t)(item - LEDGER_ITEM_GAPS));
     } else if (item < LEDGER_ITEM_LESSONS) {

@@ -33,6 +33,7 @@ class Lesson:
     must_go: bool = False
     was_withdrawn: bool = False  # a backup may bring the sample back, and another one the news of its withdrawal
     may_repeat: bool = False
+    is_exposed: bool = False  # Its teacher has certainly seen another board with it, so `forget` must remove it.
     first_name: str | None = None  # This wrong label was corrected.
 
 
@@ -104,6 +105,7 @@ class Life:
             self.update: 1,
             self.settle: 1,
             self.correct: 6 if self.house.learner == "bursts" else 0,
+            self.forget_while_away: 1 if self.is_shared else 0,
         }
         for _ in range(steps):
             (event,), number = self.draw.choices(list(events), list(events.values())), self.draw.choice(self.numbers)
@@ -172,8 +174,9 @@ class Life:
     def divide(self, number: int) -> None:
         self.house.say("group", number, self.draw.choice([0, 0, 1, 2]))
 
-    def forget(self, number: int) -> None:
-        about = self.draw.choice(self.numbers) if self.is_shared else number
+    def forget(self, number: int, about: int | None = None) -> None:
+        if about is None:
+            about = self.draw.choice(self.numbers) if self.is_shared else number
         if not self.boards[number].is_on or self.house.say("forget", number, about) != ["0"]:
             return
         self.story[-1] += f" about {about}"
@@ -182,7 +185,24 @@ class Life:
         self.house.run(500)
         if self.house.state(number).is_on and self.boards[number].image.gain == 1:
             held = (self.lessons[features] for features in self.boards[number].holds - self.rescued)
-            self.withdrawn += (lesson for lesson in held if lesson.teacher == about)
+            taught = (lesson for lesson in held if lesson.teacher == about)
+            self.withdrawn += (lesson for lesson in taught if lesson.is_exposed or about == number)
+
+    def forget_while_away(self, number: int) -> None:
+        """All the others forget a board that is out of reach. What it is taught there must stay."""
+        self.settle()
+        self.house.say("group", number, 3)
+        for other in self.numbers:
+            if other != number:
+                self.forget(other, number)
+        earlier = set(self.lessons)
+        for _ in range(3):
+            if self.draw.random() < 0.3:
+                self._start(number)
+            self.teach(number)
+        for features in self.lessons.keys() - earlier:
+            self.lessons[features].may_go = False
+        self.settle()
 
     def erase(self, number: int) -> None:
         """A board's flash is erased, or a new board gets its number."""
@@ -275,6 +295,7 @@ class Life:
             board.is_being_forgotten = False
             for features in board.holds:
                 self.lessons[features].may_go = self.lessons[features].was_withdrawn
+                self.lessons[features].is_exposed = True
         self.was_full = [False for _ in self.numbers]
         self._check_heard()
         self._check_samples()
@@ -334,6 +355,8 @@ class Life:
             self.lessons[features].may_go = True
         self.boards[number].holds = set(left)
         self.withdrawn.clear()
+        for lesson in self.lessons.values():
+            lesson.is_exposed &= lesson.teacher != number
         for lesson, names in self.corrected if self.is_shared else ():
             lesson.names, lesson.may_go = names, True  # the others may have only the first label, or only its removal
 

@@ -173,21 +173,6 @@ def test_a_full_store_drops_a_board_s_oldest_samples_across_its_restarts(house: 
     house.agree([0, 1], rare + many[-5:])
 
 
-@pytest.mark.parametrize("was_connected", [False, True])
-def test_a_forgotten_board_drops_what_it_was_taught_before_it_heard_of_that(house: House, was_connected: bool) -> None:
-    house.on(0, 1)
-    kept = lessons(house, 0, 2)
-    house.agree([0, 1], kept + lessons(house, 1, 2))
-    restart(house, 1)
-    house.run(2000 * was_connected)
-    house.say("group", 1, 1)
-    house.say("forget", 0, 1)
-    lessons(house, 1, 3)
-    house.say("group", 1, 0)
-    house.agree([0, 1], kept)
-    assert "forgotten" in house.logs[1][-1]
-
-
 @pytest.mark.parametrize("how", ["erase", "restore"])
 def test_the_first_message_of_a_network_board_with_an_old_flash_is_accepted(
     open_house: Callable[[str], House], how: str

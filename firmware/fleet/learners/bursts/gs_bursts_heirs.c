@@ -217,12 +217,7 @@ void gs_heirs_finish_forgetting(gs_fleet_t *fleet)
         gs_owner_log(fleet, "this board's lessons were withdrawn by `forget` on another board; removing its # samples",
                      before - fleet->keep.count, 0);
     }
-    if (fleet->keep.count > 0) {
-        gs_owner_log(fleet,
-                     "this board keeps # samples that it had not shared when it heard of `forget`; repeat `forget` to "
-                     "remove them too",
-                     fleet->keep.count, 0);
-    }
+    gs_owner_log_spared(fleet, fleet->keep.count);
 }
 
 bool gs_heirs_settle(gs_fleet_t *fleet, uint32_t label)

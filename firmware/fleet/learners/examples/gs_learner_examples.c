@@ -463,12 +463,8 @@ static void examples_show(gs_fleet_t *fleet, examples_t *own)
     own->has_evicted = own->has_evicted && gs_fleet_now(fleet) - own->full_ms < GS_HERE_MS;
     const uint32_t now = (own->has_evicted ? GS_TROUBLE_FULL : 0) | (ledger->is_crowded ? GS_TROUBLE_CROWDED : 0);
     fleet->samples = ledger->count;
-    if (ledger->was_forgotten) {
-        ledger->was_forgotten = false;
-        gs_fleet_log(
-            fleet,
-            "this board has just heard that it was forgotten, so its latest lessons are dropped; teach them again");
-    }
+    gs_owner_log_spared(fleet, ledger->spared);
+    ledger->spared = 0;
     gs_fleet_enter(fleet);
     fleet->trouble = (fleet->trouble & ~all) | now;
     gs_fleet_leave(fleet);

@@ -452,6 +452,10 @@ void gs_sync_work(gs_sync_t *sync)
         gs_fleet_set_trouble(sync->fleet, GS_TROUBLE_NONSENSE, false);
     }
     report_changes(sync);
+    if (sync->topic.has_agreement) {
+        sync->topic.has_agreement = false;
+        gs_ledger_expose(sync->ledger);
+    }
 }
 
 static size_t ask_for_summary(void *owner, uint16_t to)

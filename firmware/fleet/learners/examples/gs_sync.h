@@ -48,7 +48,7 @@ void gs_sync_announce(gs_sync_t *sync, const gs_entry_t *entry);
 /* Likewise say that a board was forgotten. */
 void gs_sync_announce_forgotten(gs_sync_t *sync, uint16_t board);
 
-/* Report the ledger's changes to gossip, and the boards that are present to the ledger. */
+/* Report the ledger's changes to gossip, and the boards that are present or agree to the ledger. */
 void gs_sync_work(gs_sync_t *sync);
 
 #endif
