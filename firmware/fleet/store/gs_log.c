@@ -181,16 +181,16 @@ static gs_err_t write_record(gs_log_t *log, uint8_t kind, const uint8_t *data, s
     head[2] = kind;
     head[3] = FORMAT;
     gs_store_u32(head + 4, crc_of(head, data, len));
-    for (uint32_t place = 0; place < LOG_PLACES && log->at + bytes_of(len) <= GS_FLASH_SECTOR_BYTES; ++place) {
+    const uint32_t first = log->at;
+    gs_err_t err = GS_ERR_CHECKPOINT;
+    for (uint32_t place = 0; err && place < LOG_PLACES && log->at + bytes_of(len) <= GS_FLASH_SECTOR_BYTES; ++place) {
         const uint32_t at = log->at;
         log->at += bytes_of(len);
-        if (write_at(log, log->sector, at, head, sizeof head) == GS_OK &&
-            write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len) == GS_OK) {
-            return GS_OK;
-        }
-        strike_out(log, at, log->at);
+        err = write_at(log, log->sector, at, head, sizeof head);
+        err = err ? err : write_at(log, log->sector, at + GS_LOG_HEAD_BYTES, data, len);
     }
-    return GS_ERR_CHECKPOINT;
+    strike_out(log, first, err ? log->at : log->at - bytes_of(len)); /* last, since the flash may work again by now */
+    return err;
 }
 
 /* Whether a record also stands in another sector, before `end`. A copy that a power cut tore has the same head, and does not

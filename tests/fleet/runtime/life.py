@@ -106,6 +106,7 @@ class Life:
             self.settle: 1,
             self.correct: 6 if self.house.learner == "bursts" else 0,
             self.forget_while_away: 1 if self.is_shared else 0,
+            self.fail_flash: 4,
         }
         for _ in range(steps):
             (event,), number = self.draw.choices(list(events), list(events.values())), self.draw.choice(self.numbers)
@@ -160,6 +161,18 @@ class Life:
     def cut_power(self, number: int) -> None:
         """The power goes in the middle of one of the next writes."""
         self.house.say("cut", number, self.draw.randint(1, 12))
+
+    def fail_flash(self, number: int) -> None:
+        """The flash fails for a while, and the board then writes all that it has missed."""
+        if not self.boards[number].is_on:
+            return
+        self.house.say("cut", number, 0)
+        self.house.say("fail", number, self.draw.randint(1, 6), self.draw.choice([1, 7, 10**6]))
+        for teacher in number, self.draw.choice(self.numbers), number:
+            self.teach(teacher)
+        self.house.say("fail", number, 0, 0)
+        self.house.run(4000)
+        assert not self.house.state(number).trouble & Trouble.SAMPLES
 
     def switch(self, number: int) -> None:
         if self.boards[number].is_on and self.draw.random() < 0.5:

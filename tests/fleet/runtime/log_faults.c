@@ -123,6 +123,78 @@ static void refuse_for_a_while(uint32_t refusals)
     CHECK(mount(&log, &things) == GS_OK && things.newest[0] == last);
 }
 
+static uint32_t bad_cell;
+
+static gs_err_t program_but_one_cell(void *ctx, uint32_t offset, const uint8_t *data, size_t len)
+{
+    return bad_cell - offset < len ? GS_ERR_CHECKPOINT : driver.program(ctx, offset, data, len);
+}
+
+/* One byte cannot be programmed. Records go around it, whether they are new or move. */
+static void pass_a_bad_cell(uint32_t offset)
+{
+    static things_t things;
+    uint8_t data[LONGEST];
+    gs_log_t log;
+    memset(memory, 0xFF, sizeof memory);
+    CHECK(mount(&log, &things) == GS_OK);
+    bad_cell = offset;
+    log.driver.program = program_but_one_cell;
+    uint32_t value = 0;
+    while (log.sequence < 3 * SECTORS) {
+        const uint32_t thing = ++value < THINGS ? value : 0;
+        things.newest[thing] = value;
+        CHECK(gs_log_add(&log, 7, data, make(data, thing, value)) == GS_OK);
+    }
+    CHECK(mount(&log, &things) == GS_OK && things.newest[0] == value);
+    for (uint32_t thing = 1; thing < THINGS; ++thing) {
+        CHECK(things.newest[thing] == thing);
+    }
+}
+
+static void store_thing(void *ctx, uint32_t item)
+{
+    CHECK(gs_log_add(ctx, 7, (const uint8_t *)&item, sizeof item) == GS_OK);
+}
+
+static uint32_t item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    (void)ctx;
+    (void)kind;
+    (void)len;
+    uint32_t item;
+    memcpy(&item, data, sizeof item);
+    return item;
+}
+
+static bool needs_all(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    return item_of(ctx, kind, data, len) != GS_LOG_NO_ITEM;
+}
+
+static void count_item(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
+{
+    ++((uint8_t *)ctx)[item_of(ctx, kind, data, len)];
+}
+
+/* Among more items than one reading looks for, exactly the missing ones are added. */
+static void add_missing_items(void)
+{
+    static uint8_t counts[700];
+    uint8_t room[8];
+    gs_log_t log;
+    memset(memory, 0xFF, sizeof memory);
+    CHECK(gs_log_mount(&log, &driver, &(gs_log_owner_t){counts, needs_all, room, sizeof room}, NULL) == GS_OK);
+    for (uint32_t item = 0; item < sizeof counts; item += 1 + item % 3) {
+        store_thing(&log, item);
+    }
+    gs_log_add_missing(&log, &(gs_log_items_t){&log, sizeof counts, item_of, store_thing});
+    gs_log_read(&log, count_item);
+    for (uint32_t item = 0; item < sizeof counts; ++item) {
+        CHECK(counts[item] == 1);
+    }
+}
+
 /* A start writes nothing, even after several laps. The sector ahead is erased once more before its use instead. */
 static void start_after_laps(void)
 {
@@ -146,6 +218,12 @@ static void start_after_laps(void)
 int main(void)
 {
     start_after_laps();
+    add_missing_items();
+    for (uint32_t offset = 12; offset < sizeof memory; offset += 101) {
+        if (offset % GS_FLASH_SECTOR_BYTES >= 12) { /* A sector's head has no other place. */
+            pass_a_bad_cell(offset);
+        }
+    }
     uint32_t cut = 1;
     while (cut_once(cut)) {
         cut += cut < 200 ? 1 : 1 + cut % 5;

@@ -110,7 +110,7 @@ def restore(house):
     house.on(0)
 
 
-@pytest.mark.parametrize("failures", [1, 3, 4])
+@pytest.mark.parametrize("failures", [1, 5])
 def test_a_few_failures_in_any_write_cost_nothing(house, failures):
     stored = back_up_before_a_turn(house)
     for first in itertools.count(1):
@@ -121,7 +121,7 @@ def test_a_few_failures_in_any_write_cost_nothing(house, failures):
         if fail(house, 0, 0) == failures:
             break
         assert holds(house, restart(house), taught), first
-        assert failures > 1 or not house.damage_reports(0)
+        assert not house.damage_reports(0)
     assert first > 15
 
 
