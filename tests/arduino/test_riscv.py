@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -13,17 +12,10 @@ import pytest
 from gossamer.native import FAST, FIRMWARE, core_sources, executable
 from gossamer.native._build import fleet_sources
 from tests.arduino import riscv
-from tests.arduino.building import HERE, chip_flags
+from tests.arduino.building import HERE
 from tests.arduino.fleets import write_library
-from tests.hil.idf.project import HEADERS
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.skipif(
-        not (riscv.GCC.exists() and shutil.which(riscv.EMULATOR) and Path("/usr/include/psa").is_dir()),
-        reason="run scripts/install_riscv.py, and install qemu-user and libmbedtls-dev",
-    ),
-]
+pytestmark = [pytest.mark.long, riscv.needs_tools]
 
 MOVES = """\
 name = "moves"
@@ -59,9 +51,7 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     sources = library / "src/gossamer"
     for source in sources.glob("*.c"):  # This one program runs the images of all learners, with their policies.
         source.write_bytes(re.sub(rb"#define GS_ONLY_(LEARNER|POLICY) .*", b"", source.read_bytes()))
-    for name in "psa", "mbedtls":  # The PC's other headers must stay out of reach.
-        (folder / name).symlink_to(f"/usr/include/{name}")
-    flags = ["-c", *chip_flags("ESP32C3"), *(f"-I{path}" for path in (folder, HERE / "core", *HEADERS, sources.parent))]
+    flags = riscv.library_flags(library, folder)
     riscv.gcc(folder, *flags, "-std=gnu17", *sources.glob("*.[cS]"))
     objects = sorted(folder.glob("*.o"))
     riscv.gcc(folder, *flags, *riscv.cpp_flags(), *sources.glob("*.cpp"), library / "examples/Learn/Learn.ino")

@@ -143,9 +143,9 @@ def test_data_is_held_to_what_the_fleet_leaves(tmp_path, monkeypatch):
     assert found(far, SPIRAM="y") == [("ram", 300_000, 192_000)]
     assert found(far, SPIRAM="y", SPIRAM_ALLOW_BSS_SEG_EXTERNAL_MEMORY="y") == []
     table = Variable("table", "a.c", 500_000, is_constant=True)
-    assert found(table) == [("flash", 500_000, 425_000)]
-    assert found(table._replace(size_bytes=425_000)) == found(table, is_sketch=True) == []
-    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 425_000))
+    assert found(table) == [("flash", 500_000, 460_000)]
+    assert found(table._replace(size_bytes=460_000)) == found(table, is_sketch=True) == []
+    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 460_000))
     assert found(full, table) == [("ram", free, free - 100), ("flash", 500_000, 0)]
 
 
