@@ -18,11 +18,11 @@ pytestmark = both_builds
 MINUTE_MS = 60_000
 # The offset of a u32 in HERE, the bits to invert in it, and the length to which HERE is cut (0 for none).
 UNCHANGED = 0, 0, 0
-FORMAT_2 = 0, 1 ^ 2, 0
-ONLY_THE_WORD_FORMAT_2 = 0, 1 ^ 2, 4
-WITHOUT_DIGESTS = 0, 0, 30  # as before 0.11.0
+OTHER_FORMAT = 0, 2 ^ 3, 0
+ONLY_ANOTHER_FORMAT = 0, 2 ^ 3, 4
+WITHOUT_DIGESTS = 0, 0, 30
 WITHOUT_ROUTES = 0, 0, 42 + 12 + 8  # The call and the roster follow the digests.
-FIRST_PAIR_WITH_TAG_1 = 42 + 12 + 8, (2 ^ 1) << 22, 0  # as from 0.16.0 to 0.20.0
+FIRST_PAIR_WITH_TAG_1 = 42 + 12 + 8, (2 ^ 1) << 22, 0
 FIRST_PAIR_OF_A_TEACHER = 42 + 12 + 8, 65534 ^ 7, 0
 
 
@@ -41,8 +41,8 @@ def warnings(house: House, board: int) -> list[str]:
 @pytest.mark.parametrize(
     ("house", "alteration"),
     [
-        *((learner, FORMAT_2) for learner in ("bursts", "network", "examples", "anomaly")),
-        ("network", ONLY_THE_WORD_FORMAT_2),
+        *((learner, OTHER_FORMAT) for learner in ("bursts", "network", "examples", "anomaly")),
+        ("network", ONLY_ANOTHER_FORMAT),
         ("examples", WITHOUT_DIGESTS),
         *(("bursts", old) for old in (WITHOUT_DIGESTS, WITHOUT_ROUTES, FIRST_PAIR_WITH_TAG_1, FIRST_PAIR_OF_A_TEACHER)),
     ],
@@ -79,7 +79,7 @@ def test_each_such_board_is_logged_once_and_ignored_until_it_is_updated(
 @pytest.mark.parametrize("house", ["network"], indirect=True)
 def test_a_linked_board_stays_a_neighbour_but_its_weights_are_dropped(house: House) -> None:
     house.build("fleet.links=[[0, 1]]")
-    house.say("alter", 1, *FORMAT_2)
+    house.say("alter", 1, *OTHER_FORMAT)
     house.on(0, 1)
     house.run(5000)
     house.say("tap", int(MessageType.SEGMENT))
@@ -93,7 +93,7 @@ def test_a_present_board_leaves_when_it_gets_another_format(house: House) -> Non
     house.on(0, 1)
     house.run(10 * MINUTE_MS + 10_000)
     assert house.present(0) == {1} and warnings(house, 0) == []
-    house.say("alter", 1, *FORMAT_2)
+    house.say("alter", 1, *OTHER_FORMAT)
     house.say("tap", int(MessageType.HELLO))
     house.on(1)
     house.run(5000)
@@ -116,7 +116,7 @@ def test_a_board_that_learns_alone_is_ignored_by_bursts_but_accepts_all(house: H
 def test_weights_of_such_a_board_are_ignored_when_another_passes_them_on(house: House) -> None:
     """Board 0 hears the greetings of board 2 only at first, and board 1 never hears a changed one."""
     house.confine([{1}, {0, 2}, {0}])
-    house.say("alter", 2, *FORMAT_2)
+    house.say("alter", 2, *OTHER_FORMAT)
     house.on(0, 1, 2)
     house.run(5000)
     house.confine([{1}, {0, 2}, {1}])
@@ -128,7 +128,7 @@ def test_weights_of_such_a_board_are_ignored_when_another_passes_them_on(house: 
     house.run(2 * MINUTE_MS)
     assert any(line.startswith("frame ") for line in house.logs[0])
     house.confine([{1}, {0, 2}, {0}])
-    house.say("alter", 2, *FORMAT_2)
+    house.say("alter", 2, *OTHER_FORMAT)
     house.run(2 * MINUTE_MS)
     assert len(warnings(house, 0)) == 1  # A frame that was accepted would have made board 2 compatible again.
 
@@ -138,7 +138,7 @@ def test_in_a_full_table_such_boards_displace_only_those_that_have_left(house: H
     house.on(*range(63))
     house.run(2 * MINUTE_MS)
     for board in range(63, 67):
-        house.say("alter", board, *FORMAT_2)
+        house.say("alter", board, *OTHER_FORMAT)
         house.on(board)
     house.run(3 * MINUTE_MS)
     assert house.present(0) == set(range(1, 63)) and len(warnings(house, 0)) == 2

@@ -1,15 +1,12 @@
-"""Boards with the last release's firmware work beside boards with this one, which also takes over older flash."""
+"""A board names a neighbour whose firmware does not encrypt, and takes over the flash of such firmware."""
 
 from __future__ import annotations
 
-import statistics
 import struct
 import zlib
 from collections.abc import Iterator
-from itertools import pairwise
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from gossamer.fleet._config.fleet import load_fleet
@@ -26,6 +23,7 @@ from tests.archives import unpack
 from tests.compatibility.releases import archive_of
 from tests.fleet.bursts.test_bursts_boards import MEANS
 from tests.fleet.sensors import APP, notes_of, parts_of, write_fleet
+from tests.messages import mentions
 
 pytestmark = pytest.mark.long
 
@@ -38,6 +36,17 @@ classes = ["quiet", "shaken", "spare"]
 front = { kind = "motion", channels = 1, rate_hz = 50, window = 32, step = 16 }
 scaling = "traces"
 """
+ANOMALY = EXAMPLES.replace("examples", "anomaly").replace(
+    'classes = ["quiet", "shaken", "spare"]', "learn_normal_s = 20"
+)
+# The learners, each as the text of a fleet's file (None for that of write_fleet) and options.
+LEARNERS = {
+    "periodic": (None, ()),
+    "bursts": (None, ("model.bursts=true",)),
+    "means": (None, MEANS),
+    "examples": (EXAMPLES, ()),
+    "anomaly": (ANOMALY, ()),
+}
 ENTRY_RECORD = bytes([16, 1])  # its kind and format
 
 
@@ -45,7 +54,7 @@ def is_intact(record: bytes) -> bool:
     return zlib.crc32(record[:4] + record[8:]) == int.from_bytes(record[4:8], "little")
 
 
-LAST_RELEASE = "f2b947bd"  # This is 0.26.0.
+BEFORE_ENCRYPTION = "f2b947bd"  # This is 0.26.0.
 BEFORE_CHECKSUMS = "13c47dc"  # Its ledger has no checksums of gaps.
 BEFORE_BURSTS = "9aa2413c"  # This is 0.8.0.
 BEFORE_EXPOSURE = "52be21fd"  # This is 0.23.0.
@@ -53,10 +62,10 @@ BEFORE_EXPOSURE = "52be21fd"  # This is 0.23.0.
 
 @pytest.fixture(scope="module")
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released(getattr(request, "param", LAST_RELEASE), tmp_path_factory.mktemp("released"), APP)
+    return build_released(getattr(request, "param", BEFORE_ENCRYPTION), tmp_path_factory.mktemp("released"), APP)
 
 
-def build_released(commit: str, folder: Path, app: Path) -> Path:
+def build_released(commit: str, folder: Path, app: Path, takes_releases: bool = False) -> Path:
     with archive_of(commit, "firmware") as archive:
         unpack(archive, folder)
     firmware = folder / "firmware"
@@ -65,6 +74,9 @@ def build_released(commit: str, folder: Path, app: Path) -> Path:
     rooms = ("core", "fleet", "fleet/include", "port/bare", "port/pc", "port/pc/include")
     flags = ["-O0", "-D_DEFAULT_SOURCE", "-pthread", f"-I{portable}", *(f"-I{firmware / room}" for room in rooms)]
     sources = [path for path in sources if not path.name.startswith("gs_q8")]
+    if takes_releases:
+        sources.append(firmware / "port/pc/releases/gs_releases.c")
+        flags.append("-lmbedcrypto")
     return executable("released", [*sources, firmware / "port/bare/gs_flash.c", portable / "gs_identity.c", app], flags)
 
 
@@ -123,100 +135,51 @@ class Mixed(Air):
         return {list(self.reports(board.number))[-1].words["weights_crc"] for board in self.boards}
 
 
-def test_networks_hear_each_other_across_restarts_a_replacement_and_an_upgrade(released: Path, tmp_path: Path) -> None:
-    with Mixed(released, {1}, write_fleet(tmp_path / "fleet", 470, (0, 1), lessons=80), tmp_path / "run") as air:
-        for change in (
-            lambda: None,
-            lambda: air.restart(1),
-            lambda: air.restart(0, erased=True),
-            lambda: (air.old.clear(), air.restart(1)),
-        ):
-            change()
-            air.wait(70)
-            before = [air.merged(0), air.merged(1)]
-            air.wait(45)
-            assert air.merged(0) > before[0] and air.merged(1) > before[1]
-            assert [here.trouble for here in air.heres.values()] == [0, 0]
+def write_learner(folder: Path, learner: str, seconds: int, labelled: tuple[int, ...]) -> tuple[Path, tuple[str, ...]]:
+    """Write a fleet of two boards, and return its file and options."""
+    text, options = LEARNERS[learner]
+    file = write_fleet(folder, seconds, () if learner == "anomaly" else labelled, lessons=4)
+    if text:
+        file.write_text(text)
+    return file, options
 
 
-@pytest.mark.parametrize("old", [{0, 2}, {1}], ids=["old-new-old", "new-old-new"])
-class TestBesideTheLastRelease:
-    @pytest.mark.parametrize("options", [MEANS, ("model.bursts=true",)], ids=["means", "hidden"])
-    def test_two_teachers_share_a_burst_and_a_listener_fetches_its_result(
-        self, released: Path, old: set[int], options: tuple[str, ...], tmp_path: Path
-    ) -> None:
-        file = write_fleet(tmp_path / "fleet", 100, (0, 1), boards=3, lessons=4)
-        with Mixed(released, old, file, tmp_path / "run", *options) as air:
-            air.step_ms = 100
-            air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]  # Only unlike boards talk.
-            windows = [event for event in air.run(150_000) if event.kind == Line.WINDOW and event.board == 2]
-            assert air.merged(0) > 0 and air.merged(1) > 0
-            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-            assert len(air.solutions()) == 1 and notes_of(air.boards[2].folder, Note.ADOPT)
-        shaken_ms = [window.ms for window in windows if window.label == 1 and window.ms > 90_000]
-        assert shaken_ms and all(93_000 < ms < 95_000 for ms in shaken_ms)
-        assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 3
-
-    def test_with_links_the_board_between_two_teachers_merges_their_weights(
-        self, released: Path, old: set[int], tmp_path: Path
-    ) -> None:
-        file = write_fleet(tmp_path / "fleet", 60, (0, 2), boards=3, lessons=4)
-        with Mixed(released, old, file, tmp_path / "run", "model.bursts=true", "fleet.links=[[0, 1], [1, 2]]") as air:
-            air.step_ms = 100
-            air.wait(110)
-            assert all(air.merged(board) > 0 for board in range(3)) and len(air.solutions()) == 1
-            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-
-    def test_the_distance_to_a_teacher_grows_with_each_board(
-        self, released: Path, old: set[int], tmp_path: Path
-    ) -> None:
-        distances = {}
-
-        def carry(frame: bytes) -> list[bytes]:
-            if frame[1] == MessageType.TEACHERS:
-                distances[frame[4]] = frame[HEADER_BYTES + 3]  # of the class "shaken"
-            return [frame]
-
-        file = write_fleet(tmp_path / "fleet", 60, (0,), boards=3)
-        with Mixed(released, old, file, tmp_path / "run", "fleet.links=[[0, 1], [1, 2]]") as air:
-            air.fate = carry
-            air.wait(60)
-            assert distances == {0: 0, 1: 1, 2: 2} and air.merged(2) > 0
-            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-
-    def test_a_shared_output_is_switched_through_another_board(
-        self, released: Path, old: set[int], tmp_path: Path
-    ) -> None:
-        file = write_fleet(tmp_path / "fleet", 60, (0,), boards=3, lessons=4)
-        noise = np.random.default_rng(1).normal(0, 20, 3000)
-        still = "ms,z\n" + "".join(f"{20 * row},{value:.0f}\n" for row, value in enumerate(noise))
-        for board in 1, 2:
-            (file.parent / f"traces/{board}.csv").write_text(still)
-        file.write_text(EXAMPLES + 'background = "quiet"\nactions = [{ pin = 4, toggle = "shaken", shared = true }]')
-        with Mixed(released, old, file, tmp_path / "run") as air:
-            air.step_ms = 50
-            air.fate = lambda frame: [] if {frame[4], frame[6]} == {0, 2} else [frame]
-            air.wait(26)
-            events = list(air.run(56_000))
-            assert [here.trouble for here in air.heres.values()] == [0, 0, 0]
-        hearers = [event.board for event in events if event.kind == Line.WINDOW and event.reported == 1]
-        assert set(hearers) == {0} and len(hearers) >= 5  # There are five shakes.
-        pins = [event for event in events if event.kind == Line.PIN]
-        levels = [[event.is_on for event in pins if event.board == board] for board in range(3)]
-        assert levels[0] == levels[1] == levels[2] and len(levels[0]) == len(hearers)
-        assert all(before != after for before, after in pairwise(levels[0]))
-
-
-def test_teachers_of_dpsgd_merge_whether_they_broadcast_or_not(released: Path, tmp_path: Path) -> None:
-    file = write_fleet(tmp_path / "fleet", 220, tuple(range(4)), boards=4, lessons=4)
-    with Mixed(released, {1, 2}, file, tmp_path / "run", "model.bursts=true", "policy.name=dpsgd") as air:
+@pytest.mark.parametrize("learner", LEARNERS)
+def test_an_older_board_is_named_once_and_keeps_its_lessons_when_it_is_flashed(
+    released: Path, learner: str, tmp_path: Path
+) -> None:
+    """Only the older board is taught. Links make the boards send to each other whatever their greetings say."""
+    file, options = write_learner(tmp_path / "fleet", learner, 60, (1,))
+    links = () if learner == "anomaly" else ("fleet.links=[[0, 1]]",)
+    with Mixed(released, {1}, file, tmp_path / "run", *options, *links) as air:
         air.step_ms = 100
-        air.wait(60)
-        assert any(air.wait(5) or len(air.solutions()) == 1 for _ in range(12))
-        assert [here.trouble for here in air.heres.values()] == [0] * 4
-        for board in range(4):
-            assert statistics.median(report.words["messages_merged"] for report in air.reports(board)) == 3
-    assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 4
+        events = list(air.run(125_000))
+        ignored = [event for event in events if event.kind == Line.TEXT and "is ignored" in event.values[0]]
+        assert [event.board for event in ignored] == [0] and mentions(ignored[0].values[0], "board 1", "firmware")
+        assert air.merged(0) == 0 and (learner != "examples" or air.heres[0].samples == 0)
+        taught = air.heres[1].samples
+        air.old.clear()
+        air.restart(1)
+        air.wait(2)
+        assert air.heres[1].samples == taught >= 4
+        air.wait(90)
+        assert not any(here.trouble & ~(Trouble.SENSOR | Trouble.ONE_CLASS) for here in air.heres.values())
+        if learner == "examples":
+            assert air.heres[0].samples == taught
+        elif learner != "anomaly":
+            assert air.merged(0) > 0 or notes_of(air.boards[0].folder, Note.ADOPT)
+    if learner != "anomaly":
+        assert [board.difference for board in replay(FleetFolder.read(tmp_path / "run"))] == [None] * 2
+
+
+def test_an_older_board_merges_nothing_of_encrypted_weights(released: Path, tmp_path: Path) -> None:
+    file = write_fleet(tmp_path / "fleet", 80, (0, 1))
+    for frames in "joined", "independent":
+        with Mixed(released, {1}, file, tmp_path / frames, "fleet.links=[[0, 1]]", f"policy.frames={frames}") as air:
+            received = []
+            air.fate = lambda frame, received=received: received.append((frame[1], frame[6])) or [frame]
+            air.wait(85)
+            assert (MessageType.SEGMENT, 1) in received and air.merged(1) == 0 < air.heres[1].rounds
 
 
 @pytest.mark.parametrize("released", [BEFORE_BURSTS], indirect=True)
@@ -259,7 +222,9 @@ class TestTheFlashOfFirmwareWithoutBursts:
             assert air.heres[0].samples == before.samples >= 6
 
 
-def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_older_firmware(tmp_path: Path) -> None:
+def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_a_request_that_older_firmware_stored(
+    tmp_path: Path,
+) -> None:
     def press(board: int, keys: bytes) -> None:
         for key in keys:
             air.type_keys(air.boards[board], bytes([key]))
@@ -277,7 +242,9 @@ def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_ol
         press(2, b"000111")
         air.stop(air.boards[2])
         press(1, b"f")
-        air.old.remove(2)
+        air.old.clear()
+        air.restart(0)
+        air.restart(1)
         air.unheard.update({(0, 2), (2, 0), (1, 2), (2, 1)})
         air.start(air.boards[2])
         air.wait(5)
@@ -286,58 +253,13 @@ def test_an_upgraded_board_forgets_only_its_earlier_lessons_at_the_request_of_ol
         air.unheard.clear()
         air.wait(130)
         assert air.heres[2].samples == 4 and len(air.solutions()) == 1
-        air.old.add(2)  # The older firmware passes over the new record.
-        air.restart(2)
-        air.wait(65)
-        assert air.heres[2].samples == 4
-        air.old.remove(2)
         air.restart(2)
         press(1, b"f")
         assert [air.heres[board].samples for board in range(3)] == [2, 0, 0]
         assert [here.trouble & ~Trouble.SENSOR for here in air.heres.values()] == [0, 0, 0]
 
 
-def test_examples_agree_across_restarts_a_renamed_class_and_an_upgrade(released: Path, tmp_path: Path) -> None:
-    file = write_fleet(tmp_path / "fleet", 80, labelled=(0, 1), boards=3)
-    file.write_text(EXAMPLES)
-    with Mixed(released, {1, 2}, file, tmp_path / "run") as air:
-        air.wait(30)
-        air.old.remove(1)
-        for number in range(3):
-            air.restart(number)
-        air.wait(65)
-        counts = {here.samples for here in air.heres.values()}
-        assert counts == {24} and len(air.solutions()) == 1
-        renamed = load_fleet(file, ['fleet.classes=["quiet", "bell", "spare"]'])
-        for number in range(3):
-            air.restart(number, erased=number == 2, image=build_fleet_image(renamed, scaling=scaling_of(air.image)))
-        air.wait(65)
-        assert len({here.samples for here in air.heres.values()}) == 1
-        assert not any(here.trouble & Trouble.NONSENSE for here in air.heres.values())
-
-
-def test_older_firmware_passes_an_undo_on_and_reads_the_flash_after_it(released: Path, tmp_path: Path) -> None:
-    file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
-    file.write_text(EXAMPLES)
-    with Mixed(released, {1, 2}, file, tmp_path / "run") as air:
-        air.wait(85)  # board 0 gets 12 lessons
-        air.programs = build_board(Path(__file__).with_name("undoing_app.c")), released
-        air.stop(air.boards[2])
-        air.restart(0)
-        air.wait(10)
-        air.old.add(0)
-        air.restart(0)
-        air.start(air.boards[2])
-        air.wait(65)
-        assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(11, 0)] * 3
-        assert len(air.solutions()) == 1
-        air.old.clear()
-        air.restart(2)
-        air.wait(5)
-        assert (air.heres[2].samples, air.heres[2].trouble & Trouble.DAMAGED) == (11, 0)
-
-
-def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_sample_once(
+def test_examples_of_older_firmware_survive_damage_and_end_with_each_sample_once(
     released: Path, tmp_path: Path
 ) -> None:
     file = write_fleet(tmp_path / "fleet", 80, labelled=(0,), boards=3)
@@ -347,7 +269,7 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         solutions = air.solutions()
         air.stop(air.boards[0])
         air.damage(1, entry=3)
-        air.old.remove(1)
+        air.old.clear()
         air.restart(2, erased=True)
         air.start(air.boards[1])
         air.wait(65)
@@ -360,10 +282,6 @@ def test_older_firmware_takes_the_copies_of_a_damaged_board_and_ends_with_each_s
         air.wait(65)
         assert [(here.samples, here.trouble & Trouble.NONSENSE) for here in air.heres.values()] == [(12, 0)] * 3
         assert air.solutions() == solutions
-        air.old.add(1)
-        air.restart(1)  # The older firmware must not misread the records of the recovery.
-        air.wait(65)
-        assert [here.samples for here in air.heres.values()] == [12] * 3
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._twin.boards import build_board
 from gossamer.spec.constants import Note, Trouble
 from tests.compatibility.releases import run_released
-from tests.fleet.runtime.test_mixed_firmware import EXAMPLES, LAST_RELEASE, Mixed, build_released
+from tests.fleet.runtime.test_mixed_firmware import BEFORE_ENCRYPTION, EXAMPLES, Mixed, build_released
 from tests.fleet.sensors import FLEET, RATE_HZ, notes_of, write_fleet
 
 pytestmark = pytest.mark.long
@@ -42,7 +42,7 @@ def projects(tmp_path_factory: pytest.TempPathFactory) -> Path:
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         run_released(
-            LAST_RELEASE,
+            BEFORE_ENCRYPTION,
             "import gossamer.cli\n"
             "assert 'released' in gossamer.cli.__file__\n"
             f"for name in {list(FLEETS)}:\n"
@@ -53,7 +53,7 @@ def projects(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_released(LAST_RELEASE, tmp_path_factory.mktemp("released"), APP)
+    return build_released(BEFORE_ENCRYPTION, tmp_path_factory.mktemp("released"), APP)
 
 
 def start_alone(air: Mixed, flash: bytes, image: bytes) -> Knowledge:
