@@ -37,7 +37,7 @@ uint32_t gs_release_half_at(const gs_releases_t *releases, const gs_release_t *h
 bool gs_release_is_signed(const gs_releases_t *releases, const uint8_t *ticket)
 {
     uint8_t digest[GS_SHA256_BYTES];
-    return gs_load_u32(ticket) == TICKET_MAGIC && ticket[AT_FORMAT] == GS_RELEASE_VERSION &&
+    return gs_load_u32(ticket) == TICKET_MAGIC && ticket[AT_FORMAT] <= GS_RELEASE_VERSION &&
            releases->port.digest(ticket, GS_RELEASE_SIGNED_BYTES, digest) &&
            releases->port.verify(releases->owner, digest, ticket + GS_RELEASE_SIGNED_BYTES);
 }

@@ -406,7 +406,6 @@ def update_fleet(
     list_: Annotated[bool, typer.Option("--list", help="List the releases, their parents and what differs.")] = False,
     timeout: Annotated[float, typer.Option(min=0.1, help="Seconds to wait for a board that makes no progress.")] = 60,
     port: Ports = None,
-    yes: Annotated[bool, typer.Option("--yes", help="Do not ask before sending training samples unencrypted.")] = False,
 ) -> None:
     """Send the newest release to running boards.
 
@@ -424,7 +423,7 @@ def update_fleet(
     if list_:
         list_releases(built)
     else:
-        update_boards(built, broker, name, to, Plan(first, node or [], tolerance, anew, timeout, yes), port or [])
+        update_boards(built, broker, name, to, Plan(first, node or [], tolerance, anew, timeout), port or [])
 
 
 @app.command("replay")

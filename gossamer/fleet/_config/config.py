@@ -146,7 +146,7 @@ class FleetSection(LearnerOptions):
     seed: Annotated[int, Field(ge=0, lt=2**32)] = 1
     """Seed of a network's first weights, its batches and its policy, and of the errors that `[link]` simulates."""
     journal: Literal["flash", "broker"] = "flash"
-    """With `broker`, boards also publish their journals, which contain their samples."""
+    """With `broker`, boards also publish their journals, which contain their samples, in encrypted form."""
     updatable_backbone: bool = False
     """Let `fleet update` replace the backbone's weights. Its layers' settings then take some RAM instead of flash."""
     home: Literal["off", "show", "teach"] = "off"
@@ -323,7 +323,7 @@ class FleetModel(Section):
     `by_channel` is x0 x1 ... y0 y1 ..., and `by_reading` is x0 y0 x1 y1 .... Only for the front end `raw`. With
     `by_channel`, listed layers read the window as boards have it, whatever their `input`."""
     bursts: bool = False
-    """Train in a burst of rounds after each lesson, encrypt the weights, and stay silent otherwise. `means`, and any
+    """Train in a burst of rounds after each lesson, and stay silent otherwise. `means`, and any
     schedule but `constant` and `plateau`, switch this on. The defaults are then Gist, AdaStair, a higher `train.lr`
     and no held-out samples."""
     burst_rounds: Annotated[int, Field(ge=1, le=1000)] = 16

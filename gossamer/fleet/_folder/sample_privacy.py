@@ -71,12 +71,3 @@ def sample_cautions(fleet: Fleet, image: bytes) -> Iterator[str]:
             "classes more; git ignores that file, so copy it from the original project, or from one that "
             "`gossamer new --with-samples` makes of the same data"
         )
-
-
-def release_warnings(image: bytes, number: int) -> Iterator[str]:
-    """Warn that a release would carry samples unencrypted."""
-    if samples_block_of(image):
-        yield (
-            f"warning: release {number} holds training samples and is not encrypted, so whoever listens to the radio "
-            "or the broker can read them; to prevent that, use `gossamer fleet flash` for every board instead"
-        )

@@ -56,7 +56,8 @@ class CabledBoard:
         with suppress(console.SensorError):  # its line is shown, and the board passes the release on all the same
             console.await_start(self.bench, board.port, number, lambda line: dialog.say(f"board {number}  {line}"))
         if _ask(self.bench, board, number)[0] != release:
-            raise RunError(f"has not accepted release {release}", f"board {number}", "its lines above say why")
+            fix = "its lines above say why; if none does, its program is too old, so run `gossamer fleet flash`"
+            raise RunError(f"has not accepted release {release}", f"board {number}", fix)
         dialog.say(f"board {number} runs release {release}, and passes it on")
 
 

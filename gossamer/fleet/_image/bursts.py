@@ -83,8 +83,8 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
     if (bursts := fleet.bursts) is None:
         if fleet.learner.trains and not fleet.declines_bursts:
             yield (
-                "hint: with bursts = true under [model], boards learn sooner, encrypt their weights and rest when "
-                "idle; they keep their samples, and bursts = false hides this hint"
+                "hint: with bursts = true under [model], boards learn sooner and rest when idle; "
+                "they keep their samples, and bursts = false hides this hint"
             )
         return
     yield from _crowd_cautions(fleet, boards)

@@ -102,8 +102,7 @@ def describe_asking(fleet: Fleet, image: bytes, boards: int, app: Path) -> list[
     if fleet.own.ask is None:
         return []
     sent = "unsure boards send the features of a window, encrypted with the fleet's key, to"
-    in_clear = ['warning: with journal = "broker", boards also publish the answered windows, in clear']
-    warnings = in_clear if fleet.own.ask.learn and fleet.own.journal == "broker" else []
+    warnings = []
     if (block := parse_image(image).blocks.get(Block.VOTERS)) is None:
         if (radio := read_radio_options(app)).is_on:
             warnings.append(f"warning: nobody can answer, because this project uses ESP-NOW; {leave_radio(radio)}")

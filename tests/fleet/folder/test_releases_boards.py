@@ -260,7 +260,7 @@ def test_boards_that_are_away_or_old_are_named_and_neighbours_pass_a_release_on(
         site.update(lines, anew=True, first=0)
     assert lines[1:] == [
         "board 0  is away",
-        "board 2  needs the cable once: flash the program, identity-2.bin and experiment.bin",
+        "board 2  cannot take this release over the air: run `gossamer fleet flash` once",
     ]
     draw = np.random.default_rng(5)
     site.air.fate = lambda frame: [frame] * draw.choice([0, 1, 2], p=[0.3, 0.5, 0.2])

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
-from gossamer._system import system
-from gossamer.cli import _fleet_owner, main
-from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.cli import main
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._folder.releases.store import Store
@@ -88,16 +84,15 @@ def build(capsys: pytest.CaptureFixture[str], *options: str, status: int = 0) ->
 
 
 @pytest.mark.long
-def test_folders_with_samples_ignore_themselves_and_a_release_warns(tmp_path, monkeypatch, capsys) -> None:
+def test_folders_with_samples_ignore_themselves(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     write_project(tmp_path)
     for name in "harmless", "watched":
         Path(name).mkdir()
     build(capsys, f"--set={NO_SAMPLES}")
-    assert "*" not in ignored_in("out") and not Rollout(FleetFolder.read(Path("out")), Plan()).warnings
+    assert "*" not in ignored_in("out")
     Store(Path("out")).copy_to(Path("harmless"))
     assert mentions(build(capsys), "3 training samples", "git rm -r --cached") and "*" in ignored_in("out")
-    assert mentions(Rollout(FleetFolder.read(Path("out")), Plan()).warnings, "release 2", "not encrypted")
     assert "git rm" not in build(capsys) + build(capsys, "-o", "fresh") and "*" in ignored_in("fresh")
     build(capsys, f"--set={NO_SAMPLES}")
     Store(Path("out")).copy_to(Path("watched"))
@@ -119,38 +114,3 @@ def test_a_library_warns_of_the_size_of_many_samples(tmp_path, monkeypatch, caps
     monkeypatch.setattr("gossamer.fleet._firmware.arduino.library._SPARE_SAMPLES_BYTES", 7503)
     said = build(capsys, *options)
     assert mentions(said, "7,504 are samples", "Huge APP", "model.samples") and "git rm" not in said
-
-
-@pytest.mark.long(after=1)
-@pytest.mark.parametrize(
-    ("terminals", "typed", "options", "has_samples", "is_asked", "is_sent"),
-    [
-        ("in out", "\n", [], True, True, False),
-        ("in out", "", [], True, True, False),
-        ("in out", "Yes\n", [], True, True, True),
-        ("in out", "n\n", ["--yes"], True, False, True),
-        ("in out", "n\n", [], False, False, True),
-        ("in out background", "n\n", [], True, False, True),
-        ("in", "n\n", [], True, False, True),
-        ("out", "n\n", [], True, False, True),
-    ],
-)
-def test_only_a_terminal_is_asked_before_samples_are_sent(
-    terminals, typed, options, has_samples, is_asked, is_sent, tmp_path, monkeypatch, capsys
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    write_project(tmp_path)
-    build(capsys, *([] if has_samples else [f"--set={NO_SAMPLES}"]))
-    sent = []
-    monkeypatch.setattr(_fleet_owner, "FleetBroker", lambda *address: sent.append("broker") or Mock())
-    monkeypatch.setattr(Rollout, "run", lambda *arguments: ())
-    monkeypatch.setattr(_fleet_owner, "_write_for_cable", lambda *arguments: sent.append("cable"))
-    monkeypatch.setattr(system, "is_in_background", lambda: "background" in terminals)
-    monkeypatch.setattr(sys.stdout, "isatty", lambda: "out" in terminals.split())
-    monkeypatch.setattr(sys, "stdin", Mock(isatty=lambda: "in" in terminals.split(), readline=lambda: typed))
-    for way in ["--broker", "mqtt://mock"], ["--cable", "--node", "0"]:
-        assert main(["fleet", "update", "out", *way, *options]) == (0 if is_sent else 2)
-        out, err = capsys.readouterr()
-        assert mentions(out, "not encrypted") == has_samples and mentions(out, "not encrypted", "[y/N]") == is_asked
-        assert ("[y/N]" in out) == is_asked and mentions(err, "nothing was sent", "fleet flash") != is_sent
-    assert sent == (["broker", "cable"] if is_sent else [])

@@ -13,10 +13,11 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from gossamer.errors import RunError
 from gossamer.fleet._broker import courier
 from gossamer.fleet._folder.folder import FleetFolder, read_fleet_key
+from gossamer.fleet._folder.releases import signing
 from gossamer.fleet._image.image import data_key
 from gossamer.fleet._protocol.journal import SAMPLE
 from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._twin.boards import Air
+from gossamer.fleet._twin.boards import Air, build_board
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Note, OwnerType
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.runtime.test_mixed_firmware import (
@@ -28,6 +29,7 @@ from tests.fleet.runtime.test_mixed_firmware import (
 )
 from tests.fleet.sensors import APP, KEY, notes_of, open_air, write_fleet
 from tests.fleet.sharing import ENVELOPE_BYTES, House
+from tests.messages import mentions
 
 WINDOW_BYTES = 8
 JOURNAL = "fleet.journal=broker"
@@ -94,7 +96,7 @@ SECRETS = {
     "bursts": {"samples", "shared weights", "fetched weights"},
     "means": {"samples", "shared weights", "fetched weights"},
     "examples": {"samples", "fetched weights"},
-    "anomaly": {"samples"},
+    "anomaly": {"samples", "fetched weights"},
 }
 
 
@@ -151,7 +153,7 @@ def test_a_greeting_shows_no_digest_that_the_samples_alone_decide(tmp_path: Path
 
 
 def send_release(site: Site) -> tuple[list[bytes], list[bytes]]:
-    """Update board 0 while board 1 is off. Return the frames of the owner, and those that then update board 1."""
+    """Update two boards while board 2 is off. Return the frames of the owner, and those that then update board 2."""
     from_owner = []
     tick = courier.Courier.tick
 
@@ -162,22 +164,22 @@ def send_release(site: Site) -> tuple[list[bytes], list[bytes]]:
 
     with site.switched_on(5000), pytest.MonkeyPatch.context() as patch:
         patch.setattr(courier.Courier, "tick", tap)
-        site.air.stop(site.air.boards[1])
-        del site.heres[1]
+        site.air.stop(site.air.boards[2])
+        del site.heres[2]
         build(site.file, site.out, "train.lr=0.04")
         with pytest.raises(RunError, match="missing on 1 board"):
             site.update(timeout_s=5)
         frames = listen(site.air)
-        site.air.start(site.air.boards[1])
+        site.air.start(site.air.boards[2])
         site.run(30_000)
-        assert site.running() == [2, 2]
+        assert site.running() == [2, 2, 2]
     return from_owner, [frame for frame in frames if frame[1] == OwnerType.RELEASE]
 
 
 @pytest.fixture
 def site(tmp_path: Path) -> Site:
-    file = write_fleet(tmp_path / "fleet", 20, ())
-    build(file, tmp_path / "out", boards=2)
+    file = write_fleet(tmp_path / "fleet", 20, (), boards=3)
+    build(file, tmp_path / "out", boards=3)
     return Site(file, tmp_path / "out")
 
 
@@ -196,21 +198,42 @@ def test_only_a_holder_of_the_key_reads_a_release(site: Site) -> None:
 
 @pytest.mark.long
 @needs_mbedtls
-def test_earlier_firmware_is_sent_to_the_cable_and_let_a_listener_read_a_release(
-    site: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    site.air._program = build_released(BEFORE_ENCRYPTION, tmp_path, APP, takes_releases=True)
-    with site.switched_on(5000):
-        asking = courier.Courier(read_fleet_key(site.out), None)
-        for frame in site.heres.values():
-            asking.hear(0, frame)
-        assert asking.need_cable == {0, 1} and asking.tick(0) == []
-    monkeypatch.setattr(courier, "seal", lambda type_, src, dst, message, key: message)
-    monkeypatch.setattr(courier, "unseal", lambda frame, key: bytes(frame.payload))
-    monkeypatch.setattr(courier, "HERE_VERSION", 1)
-    monkeypatch.setattr(courier, "RELEASE_PIECE_BYTES", 192)
-    for frames in send_release(site):
-        assert found_in(frames, {"image": [FleetFolder.read(site.out).image]}) == {"image"}
+class TestEarlierFirmware:
+    @pytest.fixture
+    def older(self, site: Site, tmp_path: Path) -> Site:
+        site.air._program = build_released(BEFORE_ENCRYPTION, tmp_path, APP, takes_releases=True)
+        return site
+
+    @staticmethod
+    def stop_encrypting(monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr(courier, "seal", lambda type_, src, dst, message, key: message)
+        monkeypatch.setattr(courier, "unseal", lambda frame, key: bytes(frame.payload))
+        monkeypatch.setattr(courier, "HERE_VERSION", 1)
+        monkeypatch.setattr(courier, "RELEASE_PIECE_BYTES", 192)
+
+    def test_it_is_sent_nothing_and_its_owner_is_told_to_flash_it(self, older: Site) -> None:
+        lines = []
+        with older.switched_on(5000), pytest.raises(RunError, match="missing on 3 boards"):
+            build(older.file, older.out, "train.lr=0.04")
+            older.update(lines, timeout_s=5)
+        assert len(lines) == 3 and all(mentions(line, "fleet flash") for line in lines)
+
+    def test_it_takes_no_new_ticket_and_so_cannot_pass_a_release_on(self, older: Site, monkeypatch) -> None:
+        self.stop_encrypting(monkeypatch)
+        with older.switched_on(5000), pytest.raises(RunError):
+            build(older.file, older.out, "train.lr=0.04")
+            older.update(timeout_s=5)
+        assert older.running() == [1, 1, 1]
+
+    def test_the_same_listener_finds_its_releases_which_a_new_program_keeps(self, older: Site, monkeypatch) -> None:
+        self.stop_encrypting(monkeypatch)
+        monkeypatch.setattr(signing, "RELEASE_VERSION", 1)
+        for frames in send_release(older):
+            assert found_in(frames, {"image": [FleetFolder.read(older.out).image]}) == {"image"}
+        older.air._program = build_board(APP, takes_releases=True)
+        older.heres.clear()
+        with older.switched_on(5000):
+            assert older.running() == [2, 2, 2]
 
 
 # --- nonces -----------------------------------------------------------------------------------------------------------
