@@ -73,6 +73,17 @@ def test_the_strict_namespace_is_strict(server: Server, tmp_path: Path) -> None:
     assert not done and "seccompProfile" in said
 
 
+def test_only_a_clusters_own_pods_reach_its_broker_and_gateway(tmp_path: Path) -> None:
+    own, other = write(tmp_path / "one", "one"), write(tmp_path / "other", "other")
+    policy = own["NetworkPolicy gossamer-one-network"]["spec"]
+    ((source,),) = (rule["from"] for rule in policy["ingress"])
+    assert policy["policyTypes"] == ["Ingress"] and source.keys() == {"podSelector"}
+    for selector in (policy["podSelector"], source["podSelector"]):
+        wanted = selector["matchLabels"].items()
+        assert all(wanted <= pod["metadata"]["labels"].items() for pod in pods(own).values())
+        assert not any(wanted <= pod["metadata"]["labels"].items() for pod in pods(other).values())
+
+
 def test_two_clusters_share_no_name_and_each_finds_its_own(tmp_path: Path) -> None:
     one, other = write(tmp_path / "one", "a-b"), write(tmp_path / "other", "a_b")
     assert not one.keys() & other.keys()

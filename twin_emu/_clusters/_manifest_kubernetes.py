@@ -43,6 +43,7 @@ _TRIES: Final = 6  # of each pod
 _GRACE_S: Final = 60  # for the round that the coordinator is in
 _USER, _BROKER_USER = 1000, 1883  # the latter is the image's own
 _SHUT_IN: Final = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+_PART_OF: Final = "app.kubernetes.io/part-of"
 _INDEX: Final = "$(JOB_COMPLETION_INDEX)"  # put in by Kubernetes
 
 _SAYS: Final = """\
@@ -58,7 +59,7 @@ Jobs do not change: for another experiment write new files, whose names differ, 
 
 Where the record is kept. A cluster without a default storage class needs `storageClassName` in this spec: else the
 coordinator waits for ever (kubectl get storageclass; kubectl describe pvc {name}-runs)."""
-_SECRET_SAYS: Final = "Anyone with this key can impersonate any node: protect this file like a password."
+_SECRET_SAYS: Final = "Anyone with this key can read the run's traffic and impersonate any node: keep this file secret."
 
 
 def kubernetes(cluster: Cluster) -> dict[str, str]:
@@ -80,6 +81,7 @@ def kubernetes(cluster: Cluster) -> dict[str, str]:
         ),
         ("What all parts read.", {**_object("ConfigMap", name, "config"), "data": configs}),
         (_SECRET_SAYS, {**_object("Secret", name, "key"), "stringData": {KEY: cluster.key}}),
+        ("Only this cluster's pods may connect to its broker and its gateway.", _network_policy(name)),
         *_server(name, "broker", BROKER_PORT, _broker_pod(name, cluster.needs.broker)),
         *_server(name, "gateway", GATEWAY_PORT, gateway),
         ("The nodes: the index of a pod chooses its nodes.", _job(name, "node", node, cluster.groups, "OnFailure")),
@@ -90,13 +92,20 @@ def kubernetes(cluster: Cluster) -> dict[str, str]:
 
 
 def _object(kind: str, name: str, part: str, spec: Mapping[str, Any] | None = None) -> dict[str, Any]:
-    version = {"Deployment": "apps/v1", "Job": "batch/v1"}.get(kind, "v1")
+    version = {"Deployment": "apps/v1", "Job": "batch/v1", "NetworkPolicy": "networking.k8s.io/v1"}.get(kind, "v1")
     head = {"apiVersion": version, "kind": kind, "metadata": {"name": f"{name}-{part}", "labels": _labels(name, part)}}
     return head if spec is None else {**head, "spec": dict(spec)}
 
 
 def _labels(name: str, part: str) -> dict[str, str]:
-    return {"app.kubernetes.io/part-of": name, "app.kubernetes.io/component": part}
+    return {_PART_OF: name, "app.kubernetes.io/component": part}
+
+
+def _network_policy(name: str) -> dict[str, Any]:
+    pods = {"podSelector": {"matchLabels": {_PART_OF: name}}}
+    return _object(
+        "NetworkPolicy", name, "network", {**pods, "policyTypes": ["Ingress"], "ingress": [{"from": [pods]}]}
+    )
 
 
 def _server(name: str, part: str, port: int, pod: Pod) -> Sequence[tuple[str, dict[str, Any]]]:
