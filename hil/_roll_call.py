@@ -23,7 +23,7 @@ def absent_nodes(job: Job, address: Address, run: str, key: bytes, timeout_s: fl
     """
     nodes = job.experiment.experiment.nodes
     absent = set(range(nodes))
-    with open_carrier(address, run, nodes, int(job.config["mtu"])) as carrier:
+    with open_carrier(address, run, key, nodes, int(job.config["mtu"])) as carrier:
         call_s = time.monotonic()
         end_s = call_s + max(timeout_s, _CALL_AGAIN_S)
         while absent and (now_s := time.monotonic()) < end_s:

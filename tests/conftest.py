@@ -63,7 +63,7 @@ OPTIONAL: Final = {
     "esptool": "pip install -e '.[hil]'",
     "serial": "pip install -e '.[hil]'",
 }
-PROGRAMS: Final = {"cc", "gcc", "g++", "clang", "nm", "objdump", "openssl", "mosquitto", "mosquitto_passwd", "pkill"}
+PROGRAMS: Final = {"cc", "gcc", "g++", "clang", "nm", "objdump", "openssl", "mosquitto", "mosquitto_passwd"}
 # Another library's plans for its next version are no reason for a user's tests to fail. DEPRECATIONS=error, which CI
 # sets, leaves them errors like all other warnings. Some libraries derive their deprecations from UserWarning.
 DEPRECATIONS: Final = (

@@ -90,9 +90,10 @@ def coordinate(
         if ending.finished:
             note_code(ending.folder)
         if ending.finished and experiment.emu.backend == "remote":
+            from gossamer._util.keys import given_key
             from gossamer.link.mqtt import announce_finished
 
-            announce_finished(Address.parse(experiment.emu.broker), str(experiment.emu.run))
+            announce_finished(Address.parse(experiment.emu.broker), str(experiment.emu.run), given_key())
         return ending
 
 
@@ -119,17 +120,17 @@ def _serve_until_edited(
         raise GossamerError("a gateway needs the run's name and its broker", str(path), mend)
     if job.plan.nodes >= _MANY_NODES and not batches:
         print("note: --batch carries the frames of so many nodes with much less CPU time", file=sys.stderr)
-    key = given_key() if job.config["auth"] else None
     serve(
         split_address(listen, "--listen"),
         Address.parse(emu.broker),
         emu.run,
-        key,
+        given_key(),
         job.plan,
         int(job.config["mtu"]),
         emu.shaping == "gateway",
         logs,
         told=lambda text: print(text, file=sys.stderr, flush=True),
+        auth=bool(job.config["auth"]),
         batches=batches,
         once=once,
         is_lockstep=job.experiment.experiment.pace == "lockstep",

@@ -44,6 +44,8 @@ _DOUBT_BYTES: Final = 20_000  # that another program may have beyond this
 # bytes, 8 kB of RTC memory are assumed to join the heap. The rest was measured with an experiment's node.
 _STATIC_AND_HEAP_BYTES: Final = 391_000
 _NODE_STATIC_BYTES: Final = 131_151
+_CIPHER_STATE_BYTES: Final = 3000  # An estimate of the key slots and the random generator of Mbed TLS.
+_CIPHER_FRAME_BYTES: Final = 28  # What encryption adds to each buffered frame of a node (SPEC.md 9.7).
 _SENSING_BYTES: Final = 4096  # the stack of the task that a fleet's board has and a node has not
 _TLS_BYTES: Final = 28_000
 _TCP_BYTES: Final = 5_760  # lwIP's send buffer, which fills only while the board sends
@@ -55,7 +57,7 @@ class NodeBuffers:
     """The sizes that the ESP-IDF options GOSSAMER_INBOX, GOSSAMER_KEPT_MESSAGES and GOSSAMER_OUTBOX_KB set."""
 
     inbox: int = 12
-    kept_messages: int = 32
+    kept_messages: int = 28
     outbox_kb: int = 32
 
     @classmethod
@@ -119,7 +121,9 @@ def node_room_bytes(
     if link == "a serial line":
         left_bytes = FREE_RAM_BYTES - (buffers.inbox + 1) * mtu_bytes - _LINE_BYTES
     else:
-        left_bytes = _heap_beside_broker(link, mtu_bytes, _NODE_STATIC_BYTES, buffers) + _surplus_bytes(measured)[0]
+        static_bytes = _NODE_STATIC_BYTES + _CIPHER_STATE_BYTES
+        left_bytes = _heap_beside_broker(link, mtu_bytes + _CIPHER_FRAME_BYTES, static_bytes, buffers)
+        left_bytes += _surplus_bytes(measured)[0]
     return max(1000, min(left_bytes // 1000 * 1000, BLOCK_BYTES))
 
 

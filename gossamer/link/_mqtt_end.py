@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import secrets
 import struct
@@ -13,9 +14,12 @@ from typing import Any, Final, Literal
 from gossamer.errors import RunError
 from gossamer.link._mqtt_batch import pack_batches, parse_batch
 from gossamer.link._mqtt_client import Client
+from gossamer.link.cipher import CIPHER_BYTES, LinkCipher
 
 ENVELOPE: Final = struct.Struct("<II")  # session, number
+OVERHEAD_BYTES: Final = ENVELOPE.size + CIPHER_BYTES  # What a message has beyond its frame or batch.
 GATEWAY: Final = "gateway"  # The name of its end.
+COORDINATOR: Final = "coordinator"  # The name of its end.
 CHANGE: Final = "change"  # below ctl/, where ends have their names
 _BATCHES: Final = -1  # The stream of batches. Every other stream has the number of its node.
 _KEPT: Final = 512  # messages of a node, to give again
@@ -24,6 +28,9 @@ _CONFIRM_EVERY: Final = 128  # batches
 _GATEWAY_PATIENCE_S: Final = 60.0  # A gateway answers at once, however busy its nodes are.
 _QUIET_S: Final = 2.0  # without a frame, until ends compare what they have; then twice as long, and so on
 _QUIET_MOST_S: Final = 60.0
+_NOTICE: Final = b"notice"  # The context of an encrypted notice.
+_UPGRADE_MEND: Final = "install this version there, or write the cluster's files and build its image again"
+_FLASH_MEND: Final = "flash the board again with --wifi and --broker, or rebuild your own firmware with this version"
 
 
 class FramesLostError(RunError):
@@ -35,11 +42,17 @@ class End:
 
     `lost` is called with what the other end tells of a node that ended, `on_log` with a node's words for people, and
     `on_hang_up` with a node that the coordinator wants disconnected. An end that `batches` sends only at `flush`. The
-    coordinator's end does so once it has received a batch.
+    coordinator's end does so once it has received a batch. `on_other_key` is called once for each end whose messages
+    cannot be decrypted with the run key `key`.
     """
 
     def __init__(
-        self, client: Client, sends: Literal["in", "out"], nodes: int, lost: Callable[[int, str], None] | None = None
+        self,
+        client: Client,
+        sends: Literal["in", "out"],
+        nodes: int,
+        key: bytes,
+        lost: Callable[[int, str], None] | None = None,
     ) -> None:
         self.client = client
         self.batches = False
@@ -49,7 +62,11 @@ class End:
         self.watches_gateway = False  # Whether a gateway that stops answering is an error.
         self.on_log: Callable[[int, str], None] = lambda node, text: None
         self.on_hang_up: Callable[[int], None] = lambda node: None
+        self.on_other_key: Callable[[str], None] = lambda who: None
         self.has_heard_gateway = False
+        self._cipher = LinkCipher(key)
+        self._undecryptable: set[int] = set()  # The streams that had such a message.
+        self._other_keys: set[str] = set()  # The ends that `on_other_key` was called for.
         self._asked_s: float | None = None  # The time of the oldest question after which nothing has come.
         self._sends, self._hears = sends, "out" if sends == "in" else "in"
         self._is_gateway = sends == "out"
@@ -91,11 +108,19 @@ class End:
 
     def tell_lost(self, node: int, why: str) -> None:
         """Tell the other end that a node ended."""
-        self._tell({"lost": node, "why": why})
+        self._tell_encrypted({"lost": node, "why": why})
 
     def tell_log(self, node: int, text: str) -> None:
         """Give the other end some lines of a node's log."""
-        self._tell({"log": node, "text": text})
+        self._tell_encrypted({"log": node, "text": text})
+
+    def tell_unencrypted(self, node: int) -> None:
+        """Tell the coordinator that a node was turned away, because it does not encrypt."""
+        self._tell_encrypted({"unencrypted": node})
+
+    def tell_restart(self) -> None:
+        """Ask the boards that are in a run to restart."""
+        self._tell({"restart": True})
 
     def tell_hang_up(self, node: int) -> None:
         """Ask the gateway to disconnect a node, which then restarts."""
@@ -107,7 +132,8 @@ class End:
 
     def _publish(self, stream: int, content: bytes) -> None:
         self._sent[stream] = number = self._sent.get(stream, 0) + 1
-        payload = ENVELOPE.pack(self._session, number) + content
+        envelope = ENVELOPE.pack(self._session, number)
+        payload = envelope + self._cipher.encrypt(content, envelope)
         if stream not in self._kept:
             self._kept[stream] = deque(maxlen=_KEPT_BATCHES if stream == _BATCHES else _KEPT)
         self._kept[stream].append((number, payload))
@@ -118,7 +144,12 @@ class End:
 
     def _tell(self, words: Mapping[str, Any]) -> None:
         self.flush()
-        self.client.publish(f"ctl/{self.client.name}", json.dumps(words).encode())
+        self.client.publish(f"ctl/{self.client.name}", json.dumps({**words, "encrypts": True}).encode())
+
+    def _tell_encrypted(self, words: Mapping[str, Any]) -> None:
+        """Send a notice that may quote a node, whose output can hold anything, even part of a frame."""
+        encrypted = self._cipher.encrypt(json.dumps(words).encode(), _NOTICE)
+        self._tell({"notice": base64.b64encode(encrypted).decode()})
 
     # --- receiving ---------------------------------------------------------------------------------------------------
 
@@ -178,8 +209,8 @@ class End:
             elif rest != self.client.name:
                 self._hear(rest, payload)
             return []
-        stream, frames = self._frames_of(rest.partition("/")[0], payload[ENVELOPE.size :])
-        if not frames or len(payload) < ENVELOPE.size:
+        stream, frames = self._frames_of(rest.partition("/")[0], payload)
+        if not frames:
             self.dropped += 1
             return []
         session, number = ENVELOPE.unpack_from(payload)
@@ -201,11 +232,21 @@ class End:
                 self._say_what_we_have(ask=False)
         return frames
 
-    def _frames_of(self, name: str, content: bytes) -> tuple[int, list[tuple[int, bytes]]]:
+    def _frames_of(self, name: str, payload: bytes) -> tuple[int, list[tuple[int, bytes]]]:
         """Return the stream that a topic names, and the frames of a message; none if it is not ours."""
         if name.isdecimal() and int(name) < self._nodes:
-            return int(name), [(int(name), content)]
-        return _BATCHES, parse_batch(content, self._nodes) if name == "all" else []
+            stream = int(name)
+        elif name == "all":
+            stream = _BATCHES
+        else:
+            return _BATCHES, []
+        content = self._cipher.decrypt(payload[ENVELOPE.size :], payload[: ENVELOPE.size])
+        if content is None:
+            if stream not in self._undecryptable:  # The answer shows whether its sender encrypts at all.
+                self._undecryptable.add(stream)
+                self._say_what_we_have(ask=True)
+            return stream, []
+        return stream, parse_batch(content, self._nodes) if stream == _BATCHES else [(stream, content)]
 
     def _note_gap(self, stream: int) -> None:
         self._missing.add(stream)
@@ -227,6 +268,10 @@ class End:
         """Hear what another end has, or tells. What is not from an end is passed over."""
         try:
             words = json.loads(payload)
+            if "notice" in words:
+                words = json.loads(self._cipher.decrypt(base64.b64decode(words["notice"]), _NOTICE) or b"")
+                if "unencrypted" in words:
+                    raise self._unencrypted_error(f"node {words['unencrypted']}", _UPGRADE_MEND)
             if "lost" in words and self._lost is not None:
                 self._has_notice = True
                 self._lost(int(words["lost"]), str(words["why"]))
@@ -248,9 +293,10 @@ class End:
         """Resend what another end lacks, and find what it has sent in vain.
 
         What an end has is outdated by whatever is still queued for it. But all that it has sent was queued ahead of
-        its report, so the receiver can tell loss from backlog. Boards and older gateways report only what they have.
+        its report, so the receiver can tell loss from backlog. Boards report only what they have.
         """
         have = {int(stream): (int(session), int(number)) for stream, (session, number) in words["have"].items()}
+        self._check_encryption(end, words)
         self._asked_s = None
         self.has_heard_gateway |= end == GATEWAY
         if "id" not in words:
@@ -271,6 +317,27 @@ class End:
                     self._note_gap(int(stream))
         if words.get("ask"):
             self._say_what_we_have(ask=False)
+
+    def _check_encryption(self, end: str, words: Mapping[str, Any]) -> None:
+        """Raise RunError if a peer does not encrypt, and report one that has another key."""
+        name, _, number = end.partition("-")
+        if end == (COORDINATOR if self._is_gateway else GATEWAY):
+            who, mend = f"the {end}", _UPGRADE_MEND
+            has_other_key = bool(self._undecryptable) and not self._got
+        elif name == "node" and int(number) < self._nodes and not self._is_gateway:
+            who, mend = f"node {number}", _FLASH_MEND
+            has_other_key = int(number) in self._undecryptable and int(number) not in self._got
+        else:
+            return
+        if not words.get("encrypts"):
+            raise self._unencrypted_error(who, mend)
+        if has_other_key and who not in self._other_keys:
+            self._other_keys.add(who)
+            self.on_other_key(who)
+
+    def _unencrypted_error(self, who: str, mend: str) -> RunError:
+        what = f"{who} runs Gossamer 0.28.0 or earlier, which does not encrypt its frames"
+        return RunError(what, str(self.client.address), mend)
 
     def _forget_other_gateways(self, session: int) -> None:
         """Begin a new session if the gateway has restarted. Its nodes have done so too, and need nothing older."""

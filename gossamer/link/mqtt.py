@@ -2,15 +2,15 @@
 
 A node may also be an end itself, named `node-N`: a board with a network of its own (firmware/port/esp_idf).
 
-A message is one frame behind eight bytes, `session` and `number` (little-endian): each end numbers what it sends on a
-topic. So a message that a broker gives twice is dropped, one that it lost is noticed, and after a broker came back
-both ends say what they have and give again what is missing.
+A message is one encrypted frame (SPEC.md 9.7) behind eight bytes, `session` and `number` (little-endian): each end
+numbers what it sends on a topic. So a message that a broker gives twice is dropped, one that it lost is noticed, and
+after a broker came back both ends say what they have and give again what is missing.
 
 | topic | |
 |---|---|
 | gossamer/RUN/node/N/in, out | frames to and from node N |
 | gossamer/RUN/node/all/in, out | the same for all nodes, in batches, if the gateway was started with `--batch` |
-| gossamer/RUN/ctl/END | what an end has (JSON); from the gateway also what a node logs, and why it ended |
+| gossamer/RUN/ctl/END | what an end has (JSON); from the gateway also encrypted notices |
 | gossamer/RUN/ctl/change | a coordinator came, or leaves |
 | gossamer/RUN/node/N/metrics | node N's figures after each round (JSON), for any MQTT tool |
 
@@ -18,7 +18,11 @@ END is `coordinator`, `gateway` or `node-N`. Messages use QoS 1, and retained on
 boards sends {"restart": true} on its ctl topic, which ends any run that they are still in. After a notice on
 ctl/change, a gateway disconnects the previous coordinator's nodes, which restart.
 
-In a batch, each frame follows its node (u16) and its length (u32). In what an end has, batches count as node -1.
+In a batch, each frame follows its node (u16) and its length (u32), and the whole is encrypted. In what an end has,
+batches count as node -1.
+
+What an end has includes {"encrypts": true}, and a peer without it is refused. A gateway's {"notice": BASE64} is
+encrypted JSON that holds what a node logs, or why it ended.
 
 A gateway and its coordinator add their `id`, their `session`, the numbers that they have `sent`, and the nodes whose
 messages have `gaps`; only those are resent. A new id shows that an end has restarted. The coordinator also says if the
@@ -53,7 +57,7 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.link._mqtt_batch import BATCH_BYTES_MAX
 from gossamer.link._mqtt_client import POLL_S
 from gossamer.link._mqtt_client import Client as Client
-from gossamer.link._mqtt_end import CHANGE, ENVELOPE, GATEWAY
+from gossamer.link._mqtt_end import CHANGE, COORDINATOR, GATEWAY, OVERHEAD_BYTES
 from gossamer.link._mqtt_end import End as End
 from gossamer.link.broker import LocalBroker, require_broker
 from gossamer.link.dialogue import Carrier
@@ -114,11 +118,14 @@ class MqttCarrier:
         self,
         client: Client,
         nodes: int,
+        key: bytes,
         gateway: Gateway | None,
         tell: Tell = tell_nobody,
         revive: Callable[[], None] = lambda: None,
     ) -> None:
-        self._end = End(client, "in", nodes, self._note_lost)
+        self.other_keys: list[str] = []  # The peers whose messages cannot be decrypted.
+        self._end = End(client, "in", nodes, key, self._note_lost)
+        self._end.on_other_key = self._note_other_key
         self._gateway = gateway
         self._tell = tell
         self._revive = revive
@@ -188,6 +195,7 @@ class MqttCarrier:
         """Show a round's rows to whoever listens."""
         for row in rows:
             finite = {key: value for key, value in row.items() if value == value}  # JSON has no NaN
+            finite.pop("tensor_crcs", None)  # The CRC of a tensor with one value gives that value away.
             self._end.client.publish(f"node/{row['node']}/metrics", json.dumps({"round": number, **finite}).encode())
 
     def watch_gateway(self) -> None:
@@ -209,8 +217,11 @@ class MqttCarrier:
 
     def restart_boards(self) -> None:
         """Restart the boards that are in a run. Access lists let them read only the coordinator's own topic."""
-        client = self._end.client
-        client.publish(f"ctl/{client.name}", json.dumps({"restart": True}).encode())
+        self._end.tell_restart()
+
+    def _note_other_key(self, who: str) -> None:
+        self.other_keys.append(who)
+        self._tell("progress", why=f"the messages of {who} cannot be decrypted: it has a different run key")
 
     def _note_lost(self, node: int, why: str) -> None:
         self._closed.add(node)
@@ -230,6 +241,7 @@ class MqttCarrier:
 def open_gateway(
     address: Address,
     run: str,
+    key: bytes,
     carrier: Carrier,
     ring: Callable[[], None],
     nodes: int,
@@ -240,9 +252,9 @@ def open_gateway(
 ) -> Iterator[Gateway]:
     """Connect nodes' lines to a broker; `ring` ends the carrier's `receive` at once. Raises RunError."""
     content_bytes = BATCH_BYTES_MAX if batches else mtu
-    client = Client(address, run, GATEWAY, probe_bytes=content_bytes + ENVELOPE.size, wait_s=wait_s)
+    client = Client(address, run, GATEWAY, probe_bytes=content_bytes + OVERHEAD_BYTES, wait_s=wait_s)
     try:
-        end = End(client, "out", nodes)
+        end = End(client, "out", nodes, key)
         end.batches = batches
         end.greet()
         yield Gateway(carrier, end, ring)
@@ -254,6 +266,7 @@ def open_gateway(
 def open_carrier(
     address: Address,
     run: str,
+    key: bytes,
     nodes: int,
     mtu: int,
     tell: Tell = tell_nobody,
@@ -261,16 +274,23 @@ def open_carrier(
     revive: Callable[[], None] = lambda: None,
 ) -> Iterator[MqttCarrier]:
     """Connect the coordinator to a broker. Raises RunError."""
-    client = Client(address, run, "coordinator", probe_bytes=mtu + ENVELOPE.size)
+    client = Client(address, run, COORDINATOR, probe_bytes=mtu + OVERHEAD_BYTES)
     try:
-        yield MqttCarrier(client, nodes, gateway, tell, revive)
+        yield MqttCarrier(client, nodes, key, gateway, tell, revive)
     finally:
         client.close()
 
 
 @contextmanager
 def through_broker(
-    broker: str, carrier: Carrier, ring: Callable[[], None], nodes: int, mtu: int, log: Path, tell: Tell = tell_nobody
+    broker: str,
+    key: bytes,
+    carrier: Carrier,
+    ring: Callable[[], None],
+    nodes: int,
+    mtu: int,
+    log: Path,
+    tell: Tell = tell_nobody,
 ) -> Iterator[MqttCarrier]:
     """Lead a carrier of this process through a broker: `auto`, which starts one (its words go to `log`), or an address.
 
@@ -282,15 +302,15 @@ def through_broker(
         if local is not None:
             tell("broker", why=str(address))  # where people can watch
         run = secrets.token_hex(4)
-        gateway = stack.enter_context(open_gateway(address, run, carrier, ring, nodes, mtu))
+        gateway = stack.enter_context(open_gateway(address, run, key, carrier, ring, nodes, mtu))
         revive = (lambda: None) if local is None else local.revive
-        yield stack.enter_context(open_carrier(address, run, nodes, mtu, tell, gateway, revive))
+        yield stack.enter_context(open_carrier(address, run, key, nodes, mtu, tell, gateway, revive))
 
 
-def announce_finished(address: Address, run: str) -> None:
+def announce_finished(address: Address, run: str, key: bytes) -> None:
     """Tell a run's gateway, if it can be reached, that no further coordinator will come."""
-    with suppress(RunError), closing(Client(address, run, "coordinator", probe_bytes=None, wait_s=_FINISH_S)) as client:
-        end = End(client, "in", 0)
+    with suppress(RunError), closing(Client(address, run, COORDINATOR, probe_bytes=None, wait_s=_FINISH_S)) as client:
+        end = End(client, "in", 0, key)
         end.watches_gateway = end.is_finished = True
         deadline_s = time.monotonic() + _FINISH_S
         end.greet()  # A gateway that connects later greets too, and gets the same as an answer.
@@ -316,4 +336,4 @@ def check_broker(broker: str, mtu: int, wait_s: float = 0.0) -> None:
 
 def check_address(address: Address, mtu: int, wait_s: float = 0.0) -> None:
     """Raise RunError unless the broker at an address accepts this client, and carries frames of `mtu` bytes."""
-    Client(address, secrets.token_hex(4), "check", probe_bytes=mtu + ENVELOPE.size, wait_s=wait_s).close()
+    Client(address, secrets.token_hex(4), "check", probe_bytes=mtu + OVERHEAD_BYTES, wait_s=wait_s).close()

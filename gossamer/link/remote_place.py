@@ -78,7 +78,7 @@ class RemotePlace(RoutedPlace):
         """Reach the nodes by the broker."""
         route, mtu = self._route, int(self._job.config["mtu"])
         assert route.run is not None  # the experiment was checked
-        opened = open_carrier(self.address, route.run, self._nodes, mtu, self._tell)
+        opened = open_carrier(self.address, route.run, self._run_key, self._nodes, mtu, self._tell)
         self._mqtt = self._closing.enter_context(opened)
         if self._has_gateway:
             self._mqtt.watch_gateway()
@@ -94,8 +94,13 @@ class RemotePlace(RoutedPlace):
         """Wait for the nodes, and start them. Raises RunError."""
         try:
             return super().start(committed)
-        except NodeLostError as error:
-            if not (self._has_gateway and error.what.startswith("experiment image")):
+        except RunError as error:
+            if self._mqtt is not None and self._mqtt.other_keys:
+                what = f"the messages of {', '.join(self._mqtt.other_keys)} cannot be decrypted"
+                raise RunError(what, str(self.address), "give all parts of the run the same run key") from error
+            if not (
+                isinstance(error, NodeLostError) and self._has_gateway and error.what.startswith("experiment image")
+            ):
                 raise
             what = f"it was started with another experiment: {error.what}"
             mend = "give all services the same file, and restart the gateway and the nodes"

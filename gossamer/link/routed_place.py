@@ -36,7 +36,7 @@ class RoutedPlace(LinePlace):
         if route.broker == "none":
             return carrier
         log = self._folder / "broker.log"
-        opened = through_broker(route.broker, carrier, lines.waker(), self._nodes, mtu, log, self._tell)
+        opened = through_broker(route.broker, self._key, carrier, lines.waker(), self._nodes, mtu, log, self._tell)
         self._mqtt = self._closing.enter_context(opened)
         return self._mqtt
 

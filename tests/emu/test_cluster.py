@@ -40,6 +40,7 @@ from gossamer.twin_emu._clusters import lone, manifest
 from gossamer.twin_emu._clusters.gateway import Door
 from gossamer.twin_emu._clusters.lone import run_nodes
 from tests.conformance.random_experiments import RULES
+from tests.link.encrypted import record
 from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
 
 pytestmark = pytest.mark.long
@@ -167,16 +168,17 @@ def door() -> Iterator[Door]:
 @pytest.mark.realtime
 def test_who_is_no_node_is_not_let_in(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
     strangers = [b"", b"GET / HTTP/1.1\r\n\r\n", hello(1, bytes(32)), hello(4), b"\0" * 5000, os.urandom(20000)]
+    strangers += [record(hello(1), bytes(32)), record(hello(1, bytes(32))), record(hello(4))]
     for words in strangers:
         with socket.create_connection(("127.0.0.1", door.port)) as line:
             line.sendall(words)
     until(lambda: door.refused == len(strangers))
     assert door.guests.empty()
     with socket.create_connection(("127.0.0.1", door.port)) as line:
-        line.sendall(b"ESP-ROM:esp32s3\r\n" + hello(2) + hello(2))  # a boot log first, as boards have it
+        line.sendall(record(b"ESP-ROM:esp32s3\r\n") + record(hello(2) * 2))  # a boot log first, as boards have it
         guest = door.guests.get(timeout=10)
         assert guest.node == 2 and len(guest.frames) >= 1
-        guest.socket.close()
+        guest.line.close()
 
 
 def test_a_port_in_use_is_named() -> None:

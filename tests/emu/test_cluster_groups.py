@@ -18,6 +18,7 @@ from gossamer.twin_emu._clusters._manifest_needs import Needs
 from gossamer.twin_emu._clusters.gateway import Door, Elsewhere, _RemoteLines
 from tests.emu.supervised import STARTER, Supervised
 from tests.emu.test_cluster import KEY, KINDS, hello
+from tests.link.encrypted import record
 from tests.link.test_mqtt import needs_mosquitto
 from tests.link_fakes import small_job
 
@@ -88,9 +89,9 @@ def test_the_gateway_listens_on_ipv6():
         pytest.skip("this machine has no IPv6")
     door = Door("::1", 0, 300, 4, KEY, lambda: None)
     with socket.create_connection(("::1", door.port)) as line:
-        line.sendall(hello(3))
+        line.sendall(record(hello(3)))
         guest = door.guests.get(timeout=30)
-    guest.socket.close()
+    guest.line.close()
     door.close()
     assert guest.node == 3
 

@@ -27,6 +27,7 @@ from gossamer.spec.wire import CobsStream, Frame, pack_frame, parse_frame
 from gossamer.twin_emu._clusters import manifest
 from tests.emu.supervised import STARTER
 from tests.emu.test_cluster import KEY, part
+from tests.link.encrypted import data_of
 from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
 from tests.messages import mentions
 from tests.new.workflows import change
@@ -84,7 +85,8 @@ def test_a_container_that_cannot_start_reports_that_for_each_of_its_nodes(tmp_pa
         gateway.settimeout(60)
         for _ in range(2):
             with gateway.accept()[0] as line, line.makefile("rb") as stream:
-                came.append([(parse_frame(data, KEY).src, data) for data in CobsStream(64).feed(stream.read())])
+                frames = CobsStream(64).feed(data_of(stream.read()))
+            came.append([(parse_frame(data, KEY).src, data) for data in frames])
     hello = Hello(**dict.fromkeys(Hello.__dataclass_fields__, 0) | {"nonce": bytes(NONCE_BYTES)})
     late = Failure(bytes(NONCE_BYTES), -17, "of its earlier start")
 

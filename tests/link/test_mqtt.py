@@ -14,7 +14,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +32,8 @@ from gossamer.link.lines import Lines
 from gossamer.link.mqtt import Client, End, MqttCarrier, through_broker
 from gossamer.twin_sim.host import HostPlace
 from tests.conformance.test_equal import first_difference, run
-from tests.link_fakes import small_job
+from tests.link.encrypted import envelope, frame_of
+from tests.link_fakes import KEY, small_job
 from tests.paho_client import listening
 
 pytestmark = pytest.mark.long
@@ -55,7 +56,7 @@ class MqttHost(HostPlace):
         mtu = int(self._job.config["mtu"])
         shaped = DelayedCarrier(lines, LinkModel(self._job.plan))
         opened = through_broker(
-            self.address, shaped, lines.waker(), self._nodes, mtu, self._folder / "broker.log", self._tell
+            self.address, self._key, shaped, lines.waker(), self._nodes, mtu, self._folder / "broker.log", self._tell
         )
         self.mqtt = self._closing.enter_context(opened)
         return self.mqtt
@@ -227,7 +228,7 @@ def test_what_others_say_there_changes_nothing(tmp_path: Path) -> None:
 def test_what_was_retained_before_is_none_of_this_run(tmp_path: Path) -> None:
     with mosquitto(tmp_path, "allow_anonymous true") as address:
         with watching(address, "x") as (other, _):
-            other.publish("gossamer/a/node/0/out", b"12345678old", 1, retain=True).wait_for_publish(10)
+            other.publish("gossamer/a/node/0/out", envelope(1, 1, b"old"), 1, retain=True).wait_for_publish(10)
         with ends(address) as (coordinator, gateway):
             gateway.send(0, [b"new"])
             assert receive(coordinator, 1) == [(0, b"new")]
@@ -271,7 +272,7 @@ def ends(address: Address, of_coordinator: Address | None = None) -> Iterator[tu
     places = {"coordinator": of_coordinator or address, "gateway": address}
     clients = [Client(place, "a", name, probe_bytes=PROBE) for name, place in places.items()]
     try:
-        coordinator, gateway = End(clients[0], "in", 3), End(clients[1], "out", 3)
+        coordinator, gateway = End(clients[0], "in", 3, KEY), End(clients[1], "out", 3, KEY)
         gateway.send(2, [b"here"])
         assert receive(coordinator, 1) == [(2, b"here")]
         yield coordinator, gateway
@@ -303,20 +304,19 @@ def test_what_was_lost_too_long_ago_ends_the_run(tmp_path: Path, monkeypatch: py
             receive(coordinator, 1, [gateway])
 
 
-def envelope(session: int, number: int, frame: bytes) -> bytes:
-    return session.to_bytes(4, "little") + number.to_bytes(4, "little") + frame
-
-
 @needs_mosquitto
 def test_a_gateway_that_is_gone_is_named_but_not_one_whose_nodes_are_busy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(_mqtt_end, "_GATEWAY_PATIENCE_S", 1.5)
     monkeypatch.setattr(_mqtt_end, "_QUIET_S", 0.1)
-    with mosquitto(tmp_path, "allow_anonymous true") as address, mqtt.open_carrier(address, "r", 1, PROBE) as carrier:
+    with (
+        mosquitto(tmp_path, "allow_anonymous true") as address,
+        mqtt.open_carrier(address, "r", KEY, 1, PROBE) as carrier,
+    ):
         carrier.watch_gateway()
         with closing(Client(address, "r", "gateway", probe_bytes=PROBE)) as client:
-            gateway = End(client, "out", 1)
+            gateway = End(client, "out", 1, KEY)
             gateway.send(0, [b"hello"])
             assert carrier.receive(20) == [(0, b"hello")]
             end_s = time.monotonic() + 2.5
@@ -331,7 +331,7 @@ def test_a_node_that_is_an_end_speaks_for_itself_and_for_this_life_of_it(tmp_pat
     with mosquitto(tmp_path, "allow_anonymous true") as address, watching(address, "gossamer/a/node/+/in") as seen:
         other, heard = seen
         client = Client(address, "a", "coordinator", probe_bytes=PROBE)
-        coordinator = End(client, "in", 3)
+        coordinator = End(client, "in", 3, KEY)
 
         def say(topic: str, payload: bytes) -> None:
             other.publish(f"gossamer/a/{topic}", payload, 1).wait_for_publish(10)
@@ -341,7 +341,7 @@ def test_a_node_that_is_an_end_speaks_for_itself_and_for_this_life_of_it(tmp_pat
             until(lambda: coordinator.receive(0.05) == [] and len(heard) >= count)
             time.sleep(0.2)
             coordinator.receive(0.05)
-            came = [(topic.split("/")[3], payload[8:]) for topic, payload in heard]
+            came = [(topic.split("/")[3], frame_of(payload)) for topic, payload in heard]
             heard.clear()
             return came
 
@@ -350,13 +350,13 @@ def test_a_node_that_is_an_end_speaks_for_itself_and_for_this_life_of_it(tmp_pat
         coordinator.send(1, [b"first", b"second"])
         coordinator.send(2, [b"another"])
         assert given(3) == [("1", b"first"), ("1", b"second"), ("2", b"another")]
-        say("ctl/node-1", b'{"have": {}, "ask": false}')
+        say("ctl/node-1", b'{"have": {}, "ask": false, "encrypts": true}')
         assert given(2) == [("1", b"first"), ("1", b"second")]  # nothing of node 2
         say("node/1/out", envelope(6, 1, b"hello again"))
         assert receive(coordinator, 1) == [(1, b"hello again")]
         coordinator.send(1, [b"third"])
         assert given(1) == [("1", b"third")]
-        say("ctl/node-1", b'{"have": {}, "ask": false}')
+        say("ctl/node-1", b'{"have": {}, "ask": false, "encrypts": true}')
         assert given(1) == [("1", b"third")]  # the others were for its life before
         say("node/1/out", envelope(5, 1, b"hello"))  # late, of that life
         say("node/1/out", envelope(6, 2, b"done"))
@@ -390,12 +390,13 @@ def test_a_broker_that_stays_away_ends_the_run_which_can_be_resumed(
 ) -> None:
     monkeypatch.setattr(_mqtt_client, "_BROKER_PATIENCE_S", 0.5)
     job = small_job(tmp_path)
-    with mosquitto(tmp_path, "allow_anonymous true") as address:
+    with ExitStack() as running:
+        address = running.enter_context(mosquitto(tmp_path, "allow_anonymous true"))
         with pytest.raises(RunError, match="unreachable.*0.5 s.*--resume"):
             with MqttHost(job, tmp_path, str(address)) as place:
                 place.start(0)
                 place.round(0)
-                subprocess.run(["pkill", "-9", "-f", f"mosquitto -c {tmp_path}/broker.conf"], check=True)
+                running.close()
                 place.round(1)
     expected = run(job, "numpy", tmp_path / "sim")
     with HostPlace(job, tmp_path) as place:

@@ -10,6 +10,7 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.link import _mqtt_client
 from gossamer.link._mqtt_batch import pack_batches, parse_batch
 from gossamer.link.mqtt import Client, End, Gateway, MqttCarrier
+from tests.link_fakes import KEY
 
 
 class Queued:
@@ -39,7 +40,7 @@ class Queued:
 
 
 def new_gateway(coordinator, batches):
-    gateway = End(Queued("gateway", coordinator.client), "out", 5)
+    gateway = End(Queued("gateway", coordinator.client), "out", 5, KEY)
     gateway.batches = batches
     gateway.greet()
     for node in (1, 3):
@@ -60,7 +61,7 @@ def settle(*ends):
 
 
 def connect(batches):
-    carrier = MqttCarrier(Queued("coordinator"), 5, None)
+    carrier = MqttCarrier(Queued("coordinator"), 5, KEY, None)
     carrier.watch_gateway()
     gateway = new_gateway(carrier._end, batches)
     assert carrier.receive(0) == [(1, b"hello"), (3, b"hello")]
@@ -101,10 +102,10 @@ def test_the_last_messages_of_both_ends_are_found_missing(batches, asker):
     assert settle(*ends) == [[(3, b"last")]] * 2
 
 
-def test_an_older_gateway_gets_all_that_it_has_not_confirmed():
+def test_an_end_without_an_id_gets_all_that_it_has_not_confirmed():
     _, coordinator, gateway = connect(False)
     coordinator.send(3, [b"a"])
-    gateway.client.publish("ctl/gateway", json.dumps({"have": {}, "ask": False}).encode())
+    gateway.client.publish("ctl/gateway", json.dumps({"have": {}, "ask": False, "encrypts": True}).encode())
     coordinator.receive(0)
     assert coordinator.client.topics == ["node/3/in"] * 2
 
@@ -138,7 +139,7 @@ def test_a_gateway_notices_a_new_coordinator_whose_announcement_was_lost():
     coordinator.greet()
     settle(coordinator, gateway)
     assert not gateway.is_over
-    successor = End(Queued("coordinator", gateway.client), "in", 5)
+    successor = End(Queued("coordinator", gateway.client), "in", 5, KEY)
     successor.watches_gateway = True
     successor.greet()
     gateway.receive(0)

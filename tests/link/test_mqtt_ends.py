@@ -3,6 +3,7 @@
 import pytest
 
 from gossamer.link.broker import LocalBroker
+from tests.link.encrypted import frame_of
 from tests.link.test_mqtt import ends, receive
 
 FRAMES = [b"1", b"2", b"3", b"4", b"5"]
@@ -19,7 +20,7 @@ def test_a_message_that_the_broker_loses_is_asked_for_and_given_again(address, m
         publish, lost = gateway.client.publish, []
 
         def lossy(topic, payload):
-            if payload.endswith((b"2", b"3")) and payload not in lost:
+            if topic.startswith("node/") and frame_of(payload) in (b"2", b"3") and payload not in lost:
                 lost.append(payload)
             else:
                 publish(topic, payload)

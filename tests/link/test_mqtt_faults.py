@@ -19,6 +19,7 @@ from gossamer.errors import RunError
 from gossamer.link import _mqtt_end, broker
 from gossamer.link.mqtt import Client, End
 from tests.link.test_mqtt import MOSQUITTO, PROBE, ends, mosquitto, needs_mosquitto, receive, until
+from tests.link_fakes import KEY
 
 paho = pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install -e '.[emu]'")
 pytestmark = [pytest.mark.long, needs_mosquitto]
@@ -116,14 +117,15 @@ def test_an_end_that_was_stopped_for_longer_than_the_broker_waits(tmp_path: Path
     code = (
         "import sys; from gossamer.link import mqtt; from gossamer._util.broker import Address\n"
         "from gossamer.link import _mqtt_client; _mqtt_client._KEEPALIVE_S = 1\n"
-        "end = mqtt.End(mqtt.Client(Address('127.0.0.1', int(sys.argv[1])), 'a', 'gateway', probe_bytes=9), 'out', 1)\n"
+        "client = mqtt.Client(Address('127.0.0.1', int(sys.argv[1])), 'a', 'gateway', probe_bytes=9)\n"
+        f"end = mqtt.End(client, 'out', 1, {KEY!r})\n"
         "end.send(0, [b'here'])\n"
         "while True:\n"
         "    for node, frame in end.receive(0.1): end.send(node, [frame])"
     )
     log = tmp_path / "mosquitto.log"
     with mosquitto(tmp_path, "allow_anonymous true", "log_type notice") as address:
-        coordinator = End(Client(address, "a", "coordinator", probe_bytes=PROBE), "in", 1)
+        coordinator = End(Client(address, "a", "coordinator", probe_bytes=PROBE), "in", 1, KEY)
         with subprocess.Popen([sys.executable, "-c", code, str(address.port)]) as other:
             try:
                 assert frames(coordinator, 1) == [b"here"]

@@ -73,6 +73,7 @@ PACKAGES = {
     "gossamer.fleet._new.table_preview": "numpy sklearn",
     "gossamer.fleet._new.tables": "numpy sklearn",
     "gossamer.fleet._protocol.sealing": "cryptography",
+    "gossamer.link.cipher": "cryptography",
     "gossamer.fleet._scoring.errors": "numpy sklearn",
     "gossamer.fleet._traces": "numpy",
     "gossamer.fleet._traces.audio": "numpy soundfile",

@@ -8,9 +8,11 @@ import socket
 from collections.abc import Iterable
 from typing import Final
 
+from gossamer.link.cipher import LinkCipher
 from gossamer.spec.constants import COORDINATOR, CORE_ERRORS, MTU_MIN, NONCE_BYTES, MessageType
 from gossamer.spec.messages import Failure
 from gossamer.spec.wire import cobs_encode, fragment_message, pack_frame
+from gossamer.twin_emu._clusters.encrypted_line import EncryptedLine
 
 _TEXT_BYTES: Final = 512  # As many as the firmware's last words.
 _WAIT_S: Final = 1.0
@@ -23,5 +25,6 @@ def report_failure(nodes: Iterable[int], host: str, port: int, key: bytes, text:
         for node in nodes:
             payload = Failure(os.urandom(NONCE_BYTES), CORE_ERRORS["OK"][0], short).pack()
             frames = fragment_message(MessageType.ERROR, node, COORDINATOR, 0, 1, payload, MTU_MIN, auth=True)
-            with socket.create_connection((host, port), _WAIT_S) as line:
+            with socket.create_connection((host, port), _WAIT_S) as connection:
+                line = EncryptedLine(connection, LinkCipher(key))
                 line.sendall(b"".join(b"\0" + cobs_encode(pack_frame(frame, key)) + b"\0" for frame in frames))

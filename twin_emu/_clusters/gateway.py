@@ -18,6 +18,7 @@ from gossamer._util.broker import Address
 from gossamer.errors import RunError
 from gossamer.link import Carrier
 from gossamer.link._mqtt_end import FramesLostError
+from gossamer.link.cipher import LinkCipher
 from gossamer.link.delayed import DelayedCarrier
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.mqtt import Gateway, open_gateway
@@ -26,6 +27,7 @@ from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.plan import Plan
 from gossamer.spec.wire import CobsStream, parse_frame
+from gossamer.twin_emu._clusters.encrypted_line import MARK, EncryptedLine, UndecryptableError
 
 BROKER_WAIT_S: Final = 60.0  # parts of a cluster start in any order
 FINISHED: Final = b"\0\xffthe run has finished\0"  # A gateway's only words to a node that is no longer needed.
@@ -37,20 +39,31 @@ _LINGER_S: Final = 0.2  # In lockstep, the coordinator has no use for an answer 
 
 
 class Guest(NamedTuple):
-    """Hold a connection whose node is known, and the frames that it said so far."""
+    """Hold a connection whose node is known, and the frames that it said so far. An unencrypted line is None."""
 
     node: int
-    socket: socket.socket
+    line: EncryptedLine | None
     frames: list[bytes]
 
 
 class Door:
-    """Listen for nodes; each is known by its HELLO or ERROR, whose tag only a holder of the run key can make.
+    """Listen for nodes; each is known by its HELLO or ERROR, which only a holder of the run key can encrypt.
 
-    Raises RunError: the port is in use, or not ours to take.
+    `told` hears once of a node with another key. Raises RunError: the port is in use, or not ours to take.
     """
 
-    def __init__(self, host: str, port: int, mtu: int, nodes: int, key: bytes | None, ring: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        host: str,
+        port: int,
+        mtu: int,
+        nodes: int,
+        key: bytes,
+        ring: Callable[[], None],
+        told: Callable[[str], None] = print,
+        *,
+        auth: bool = True,
+    ) -> None:
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         takes_both = host == "::" and socket.has_dualstack_ipv6()
         try:
@@ -65,7 +78,13 @@ class Door:
         self.port: int = self._listener.getsockname()[1]
         self.refused = 0  # connections that were no nodes of ours
         self.guests: queue.SimpleQueue[Guest] = queue.SimpleQueue()
-        self._mtu, self._nodes, self._key, self.ring = mtu, nodes, key, ring
+        self.ring = ring
+        self._mtu = mtu
+        self._nodes = nodes
+        self._tag_key = key if auth else None
+        self._cipher = LinkCipher(key)
+        self._told = told
+        self._has_told_other_key = False
         self._strangers = threading.Semaphore(_STRANGERS_MAX)
         threading.Thread(target=self._listen, daemon=True).start()
 
@@ -90,28 +109,43 @@ class Door:
     def _meet(self, stranger: socket.socket) -> None:
         """Wait for a HELLO or an ERROR; hang up on who says anything else for too long."""
         stranger.settimeout(_INTRODUCTION_S)
-        stream = CobsStream(self._mtu)
+        guest = None
         try:
-            while data := stranger.recv(_READ_BYTES):
-                frames = stream.feed(data)
-                for number, frame in enumerate(frames):
-                    node = self._hello(frame)
-                    if node is not None:
-                        stranger.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                        stranger.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-                        self.guests.put(Guest(node, stranger, frames[number:]))
-                        self.ring()
-                        return
+            stranger.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            stranger.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            guest = self._identify(stranger)
+        except UndecryptableError:
+            if not self._has_told_other_key:
+                self._has_told_other_key = True
+                self._told("a node was turned away: it has a different run key, so its data cannot be decrypted")
         except OSError:
             pass
         finally:
             self._strangers.release()
-        self.refused += 1
-        stranger.close()
+        if guest is not None:
+            self.guests.put(guest)
+            self.ring()
+        if guest is None or guest.line is None:
+            self.refused += 1
+            stranger.close()
+
+    def _identify(self, stranger: socket.socket) -> Guest | None:
+        """Read up to a node's first frame. An unencrypted line is read too, so that its node can be named."""
+        is_encrypted = stranger.recv(1, socket.MSG_PEEK) == bytes([MARK])
+        line = EncryptedLine(stranger, self._cipher) if is_encrypted else None
+        stream = CobsStream(self._mtu)
+        while True:
+            with contextlib.suppress(BlockingIOError):  # A record is incomplete.
+                if not (data := (line or stranger).recv(_READ_BYTES)):
+                    return None
+                frames = stream.feed(data)
+                for number, frame in enumerate(frames):
+                    if (node := self._hello(frame)) is not None:
+                        return Guest(node, line, frames[number:])
 
     def _hello(self, data: bytes) -> int | None:
         try:
-            frame = parse_frame(data, self._key)
+            frame = parse_frame(data, self._tag_key)
         except FrameError:
             return None
         is_first = frame.type in (MessageType.HELLO, MessageType.ERROR)  # A node that cannot start only says why.
@@ -172,7 +206,7 @@ def serve(
     listen: tuple[str, int],
     broker: Address,
     run: str,
-    key: bytes | None,
+    key: bytes,
     plan: Plan,
     mtu: int,
     shaped: bool,
@@ -180,6 +214,7 @@ def serve(
     until: Callable[[], bool] = lambda: False,
     told: Callable[[str], None] = print,
     *,
+    auth: bool = True,
     batches: bool = False,
     once: bool = False,
     is_lockstep: bool = False,
@@ -202,12 +237,12 @@ def serve(
             # If messages cannot be resent, such as old HELLOs, the coordinator takes this for a restarted gateway.
             with contextlib.suppress(FramesLostError), contextlib.ExitStack() as stack:
                 stack.callback(lines.stop, 0.0)
-                opened = open_gateway(broker, run, carrier, ring, plan.nodes, mtu, BROKER_WAIT_S, batches=batches)
+                opened = open_gateway(broker, run, key, carrier, ring, plan.nodes, mtu, BROKER_WAIT_S, batches=batches)
                 gateway = stack.enter_context(opened)
                 gateway.hang_up = lines.hang_up
                 gateway.linger_s = _LINGER_S if is_lockstep else 0.0
                 if door is None:
-                    door = Door(*listen, mtu, plan.nodes, key, ring)
+                    door = Door(*listen, mtu, plan.nodes, key, ring, told, auth=auth)
                     whole.callback(door.close)
                     told(f"nodes connect to {_host_and_port(listen[0], door.port)}; run {run} at {broker}")
                 door.ring = ring
@@ -224,10 +259,14 @@ def serve(
 def _let_in(door: Door, lines: Lines, gateway: Gateway, mtu: int, logs: Path, told: Callable[[str], None]) -> None:
     while not door.guests.empty():
         guest = door.guests.get()
+        if guest.line is None:
+            gateway.end.tell_unencrypted(guest.node)
+            told(f"node {guest.node} was turned away: it does not encrypt; install this version of Gossamer there")
+            continue
         lines.cut(guest.node)  # a node that comes again has left its old line
         log = NodeLog.of(logs, guest.node)
         log.on_words = partial(gateway.end.tell_log, guest.node)
-        lines.add(Line(guest.node, guest.socket, Elsewhere(), log, mtu))
+        lines.add(Line(guest.node, guest.line, Elsewhere(), log, mtu))
         gateway.end.send(guest.node, guest.frames)
         gateway.end.flush()
         told(f"node {guest.node} is here")
@@ -238,8 +277,9 @@ def _send_away(door: Door, lines: Lines) -> None:
     for line in lines:
         lines.cut(line.node)
     while not door.guests.empty():
-        with door.guests.get().socket as connection, contextlib.suppress(OSError):
-            connection.sendall(FINISHED)
+        if (connection := door.guests.get().line) is not None:
+            with contextlib.closing(connection), contextlib.suppress(OSError):
+                connection.sendall(FINISHED)
 
 
 def _host_and_port(host: str, port: int) -> str:

@@ -23,9 +23,11 @@ from typing import Final
 from gossamer._util.outputs import check_outputs
 from gossamer.errors import RunError
 from gossamer.job import Job
+from gossamer.link.cipher import LinkCipher
 from gossamer.link.processes import allow_files, die_with, memory_file
 from gossamer.native import rules_sources
 from gossamer.toolchain import Image, find_emulator
+from gossamer.twin_emu._clusters.encrypted_line import EncryptedLine
 from gossamer.twin_emu._clusters.failures import report_failure
 from gossamer.twin_emu._clusters.gateway import FINISHED
 from gossamer.twin_emu._machines._ethernet import relay
@@ -53,8 +55,7 @@ def run_nodes(
     """Run nodes until their part of the run is over; they connect to the gateway, again and again while it is away.
 
     With `keep`, checkpoints are in that folder, also for a later start. Returns the worst exit status, or None if
-    the experiment `is_outdated` when a node would start. What comes between here and the gateway can read shards: keep
-    it a network of yours.
+    the experiment `is_outdated` when a node would start.
     """
     allow_files(2 * len(nodes))  # A node takes three files, where a local one takes two.
     with contextlib.ExitStack() as stack:
@@ -169,7 +170,7 @@ class _Node:
             ethernet_at=ethernet_at,
             meter_at=self._meter_at,
         )
-        self._emulator = _Emulator(self._node, boot, line)
+        self._emulator = _Emulator(self._node, boot, line, LinkCipher(self._key))
 
     def is_over(self) -> bool:
         """Look after an emulator to which something happened; return whether the node has no more to do."""
@@ -210,7 +211,7 @@ class _Node:
 class _Emulator:
     """Run an emulator whose line is relayed to a connection; when its program has ended it waits, to be read."""
 
-    def __init__(self, node: int, boot: Boot, line: socket.socket) -> None:
+    def __init__(self, node: int, boot: Boot, line: socket.socket, cipher: LinkCipher) -> None:
         line.settimeout(None)
         for level, option in ((socket.SOL_SOCKET, socket.SO_KEEPALIVE), (socket.IPPROTO_TCP, socket.TCP_NODELAY)):
             line.setsockopt(level, option, 1)
@@ -234,7 +235,7 @@ class _Emulator:
             theirs.close()
             their_wire.close()
         self.is_sent_away = False
-        self._relay = threading.Thread(target=self._carry, args=(wire, line), daemon=True)
+        self._relay = threading.Thread(target=self._carry, args=(wire, EncryptedLine(line, cipher)), daemon=True)
         self._relay.start()
         self.monitor = Monitor(ours, f"node {node}")
         self.files = [(line.fileno(), _HUNG_UP), (ours.fileno(), select.POLLIN)]
@@ -242,7 +243,7 @@ class _Emulator:
         with contextlib.suppress(RunError):  # it failed, as will be seen at once
             self.monitor.greet()
 
-    def _carry(self, wire: socket.socket, line: socket.socket) -> None:
+    def _carry(self, wire: socket.socket, line: EncryptedLine) -> None:
         self.is_sent_away = relay(wire, line) == FINISHED
 
     def was_stopped(self) -> bool:

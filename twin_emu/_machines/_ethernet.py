@@ -13,7 +13,7 @@ import contextlib
 import selectors
 import socket
 import struct
-from typing import Final
+from typing import Final, Protocol
 
 from gossamer.link.lines import Stream
 
@@ -95,7 +95,23 @@ class EthernetStream:
                 del packet[: self._wire.send(packet)]
 
 
-def relay(wire: socket.socket, plain: socket.socket) -> bytes:
+class BlockingStream(Protocol):
+    """The methods of a blocking socket that `relay` uses."""
+
+    def fileno(self) -> int:
+        """Return the file descriptor."""
+        ...
+
+    def recv(self, most: int, /) -> bytes:
+        """Read what has come, or nothing at the end. Raises BlockingIOError if that is no data yet."""
+        ...
+
+    def sendall(self, data: bytes, /) -> None:
+        """Write all of the data."""
+        ...
+
+
+def relay(wire: socket.socket, plain: BlockingStream) -> bytes:
     """Copy between an emulator's socket and a plain byte stream until one of them ends, and close the former.
 
     Returns the last piece that the plain stream has sent.

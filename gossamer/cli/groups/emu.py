@@ -157,7 +157,7 @@ def emu_manifest(
     stop_at_target: StopAtTarget = False,
     group_size: Annotated[int, typer.Option(metavar="K", min=1, help="Nodes per container.")] = 1,
     no_batch: Annotated[
-        bool, typer.Option("--no-batch", help="Use MQTT topics per node, for tools that read the frames.")
+        bool, typer.Option("--no-batch", help="Use MQTT topics per node, for tools that decrypt the frames.")
     ] = False,
     max_restarts: MaxRestarts = None,
 ) -> None:

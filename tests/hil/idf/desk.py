@@ -27,7 +27,7 @@ from gossamer.link.broker import LocalBroker
 from gossamer.native import core_sources, executable, rules_file
 from tests.fleet.flashing import NVS, PSRAM_CAP, Chip, install_idf, plugged
 from tests.hil.idf.nodes import RESTARTED
-from tests.hil.idf.project import SERIAL, STUBS, command, sources
+from tests.hil.idf.project import SERIAL, STUBS, cipher_flags, command, sources
 
 HOST = "192.168.1.10"  # The address of this machine in the simulated network; it leads to the test's own broker.
 WIFI = "home"
@@ -53,7 +53,7 @@ def _program(project: str, folder: Path) -> Path:
         if "GOSSAMER_RULES" in variables:
             header.write("#define GS_HAS_RULES\n")
             paths.append(rules_file(files[variables["GOSSAMER_RULES"]]))
-    return executable("desk-node", paths, [*words, "-pthread", "-lm"])
+    return executable("desk-node", paths, [*words, "-pthread", "-lm", *cipher_flags(changes)])
 
 
 class NodeChip(Chip):

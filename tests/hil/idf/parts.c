@@ -58,18 +58,17 @@ static void test_what_comes(void)
 static void test_what_goes(void)
 {
     static uint32_t kept[256];
-    static const uint8_t frame[] = "a frame";
     gs_numbers_t numbers;
     size_t len;
     gs_numbers_init(&numbers, 7, (uint8_t *)kept, MTU, KEPT);
     for (uint8_t hello = 0; hello < 10; ++hello) { /* nobody hears: each begins anew */
-        const uint8_t *message = gs_numbers_wrap(&numbers, frame, sizeof frame, &len);
-        CHECK(len == 8 + sizeof frame && message[0] == 8 + hello && message[4] == 1);
-        CHECK(memcmp(message + 8, frame, sizeof frame) == 0);
+        const uint8_t *message = gs_numbers_next(&numbers, 7, &len);
+        CHECK(len == 15 && message[0] == 8 + hello && message[4] == 1);
     }
     CHECK(take(&numbers, 1, 1) == GS_NUMBERS_FRAME);
     for (uint8_t number = 2; number <= 4; ++number) {
-        const uint8_t *message = gs_numbers_wrap(&numbers, frame, number, &len);
+        uint8_t *message = gs_numbers_next(&numbers, number, &len);
+        memset(message + 8, number, number);
         CHECK(message[0] == 17 && message[4] == number);
     }
     gs_numbers_confirm(&numbers, (gs_mark_t){16, 4}); /* of another session */
@@ -82,7 +81,7 @@ static void test_what_goes(void)
     CHECK(numbers.confirmed == 2 && !gs_numbers_is_full(&numbers));
     for (uint32_t number = 2; number <= 4; ++number) {
         const uint8_t *message = gs_numbers_kept(&numbers, number, &len);
-        CHECK(len == 8 + number && message[4] == number && message[0] == 17);
+        CHECK(len == 8 + number && message[4] == number && message[0] == 17 && message[len - 1] == number);
     }
 }
 
@@ -122,9 +121,10 @@ static void test_ctl(void)
     CHECK(ctl.mark.number == 0);
     char out[GS_CTL_BYTES];
     CHECK(gs_ctl_write(out, 65533, (gs_mark_t){4294967295u, 4294967295u}, false) == strlen(out));
-    CHECK(strcmp(out, "{\"have\": {\"65533\": [4294967295, 4294967295]}, \"ask\": false}") == 0);
+    CHECK(strcmp(out, "{\"have\": {\"65533\": [4294967295, 4294967295]}, \"ask\": false, \"encrypts\": true}") == 0);
     gs_ctl_write(out, 3, (gs_mark_t){0}, true);
-    CHECK(strcmp(out, "{\"have\": {}, \"ask\": true}") == 0);
+    CHECK(strcmp(out, "{\"have\": {}, \"ask\": true, \"encrypts\": true}") == 0);
+    CHECK(read_text(3, out).encrypts && !read_text(3, text).encrypts);
 }
 
 static void test_ctl_of_anything(void)

@@ -8,6 +8,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
 from gossamer.native._build import fleet_sources as native_fleet_sources
 from gossamer.native._flags import NODE_FOLDERS
@@ -104,6 +106,15 @@ FLEET_FOLDERS: Final = tuple(
 )
 
 
+def cipher_flags(changes: Mapping[str, str]) -> list[str]:
+    """Return the linker's flags for Mbed TLS, which a node needs unless it has only a serial line."""
+    if changes.get("GOSSAMER_WAY_UART") == "y" and changes.get("GOSSAMER_RADIO") != "y":
+        return []
+    if not Path("/usr/include/psa/crypto.h").exists():
+        pytest.skip("libmbedtls-dev is missing")
+    return ["-lmbedcrypto"]
+
+
 def build(
     folder: Path, changes: Mapping[str, str], app: Path | None = None, *flags: str, main: Path | None = None
 ) -> Path:
@@ -123,6 +134,6 @@ def build(
         words += FLEET_FOLDERS
     if "-DGS_HAS_PSA" in flags:
         words += [f"-Wl,--wrap={name}" for name in re.findall(r"__wrap_(\w+)", (STUBS / "psa.c").read_text("utf-8"))]
-    words += [*(flag for flag in flags if not flag.endswith(".c")), "-pthread"]
+    words += [*(flag for flag in flags if not flag.endswith(".c")), "-pthread", *cipher_flags(changes)]
     words += [f"-Wl,-L,{core.parent},-rpath,{core.parent}", f"-l:{core.name}"]
     return Path(shutil.copy(executable("idf-node", files, words), folder / "node"))

@@ -29,6 +29,7 @@ from tests.hil.idf import test_flashing
 from tests.hil.idf.desk import Desk, desk  # noqa: F401
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.test_run import KEY, RUN, crcs, network
+from tests.link.encrypted import type_of
 from tests.link.test_mqtt import needs_mosquitto
 from tests.link_fakes import small_job
 from tests.messages import mentions
@@ -38,7 +39,7 @@ SCHEDULES = int(os.environ.get("GOSSAMER_TEST_SCHEDULES", "6"))
 
 
 def talkative_job(folder: Path, nodes: int = 2) -> Job:
-    """Each node sends each peer 108 frames in a round, and keeps only 32."""
+    """Each node sends each peer 108 frames in a round, and keeps only 28."""
     return small_job(
         folder,
         nodes=nodes,
@@ -67,7 +68,7 @@ def on_each_frame(client: Client, hear: Callable[[MessageType], None]) -> None:
     def watched(timeout_s: float) -> tuple[str, bytes] | None:
         message = take(timeout_s)
         if message is not None and message[0].endswith("/out"):
-            hear(MessageType(message[1][9]))
+            hear(MessageType(type_of(message[1])))
         return message
 
     client.take = watched  # type: ignore[method-assign]
@@ -93,7 +94,7 @@ def test_a_lost_welcome_is_sent_again(mqtt_node: Path, tmp_path: Path, monkeypat
     publish, lost = Client.publish, set()
 
     def lossy(client: Client, topic: str, payload: bytes) -> None:
-        if topic.endswith("/in") and payload[9] == MessageType.WELCOME and topic not in lost:
+        if topic.endswith("/in") and type_of(payload) == MessageType.WELCOME and topic not in lost:
             lost.add(topic)
         else:
             publish(client, topic, payload)
@@ -138,7 +139,7 @@ def test_a_node_that_waits_for_a_receipt_starts_no_storm_of_questions(mqtt_node:
             topic, payload = message or ("", b"")
             if topic == "ctl/node-0" and b'"ask": true' in payload:
                 questions.append(payload)
-            if topic == "node/0/out" and payload[9] >= DATA_TYPE_MIN and not lost:
+            if topic == "node/0/out" and type_of(payload) >= DATA_TYPE_MIN and not lost:
                 lost.append(payload[:8])
                 for _ in range(30):
                     end._say_what_we_have(ask=False)
@@ -209,13 +210,15 @@ def test_random_trouble_at_a_broker(
 
 
 @needs_mosquitto
+@pytest.mark.parametrize(("mtu", "samples"), [(1024, 20), (8192, 20), (8192, 200)], ids=["send", "encrypt", "decrypt"])
 def test_a_node_that_runs_out_of_memory_says_so(
-    mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    mtu: int, samples: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The nodes have the memory to send HELLO, but not a full frame."""
-    job = small_job(tmp_path, nodes=2, data={"samples_per_node": 20}, policy={"bits": 32})
+    """The nodes have the memory to send HELLO, but not for a full frame, which Mbed TLS copies twice."""
+    sections = {"data": {"samples_per_node": samples}, "policy": {"bits": 32}, "link": {"mtu_bytes": mtu}}
+    job = small_job(tmp_path, nodes=2, model={"layers": [64, 32, 10]}, **sections)
     parts = memory_plan(job.image, 0)
-    buffers_bytes, wifi_bytes, sending_bytes = 4 * 1032 + 32 * 1036, 50_000, 5760
+    buffers_bytes, wifi_bytes, sending_bytes = 4 * (mtu + 36) + 28 * (mtu + 40), 50_000, 5760
     taken_bytes = sum(parts.values()) - parts["node"] + buffers_bytes + wifi_bytes + sending_bytes
     monkeypatch.setenv("STUB_RAM", str(taken_bytes + 800))
     with network(job, tmp_path, mqtt_node) as (_, _, broker), pytest.raises(RunError) as caught:

@@ -28,6 +28,7 @@ from gossamer.twin_sim.host import HostPlace
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf.nodes import EXPERIMENT_AT, IDENTITY_AT, RESTARTED, Board, boards
 from tests.hil.idf.project import RADIO, SERIAL, build
+from tests.link.encrypted import type_of
 from tests.link.test_checkpoints import assert_simulated, job_of, rounds_of
 from tests.link.test_mqtt import busy_job, needs_mosquitto, until
 from tests.link_fakes import small_job
@@ -107,13 +108,13 @@ def test_native_nodes_whose_messages_the_broker_loses(
         publish, take = client.publish, client.take
 
         def is_lost(topic: str, payload: bytes) -> bool:
-            kind = MessageType(payload[9]) if topic.startswith("node/") and topic[-1] in "nt" else None
-            if kind is MessageType.SEGMENT and payload not in lost:
+            kind = type_of(payload) if topic.startswith("node/") and topic[-1] in "nt" else None
+            if kind == MessageType.SEGMENT and payload not in lost:
                 counted[topic.rpartition("/")[2]] += 1
                 if sum(counted.values()) % 5 == 0:
                     lost.add(payload)
                     return True
-            if kind is MessageType.DONE and topic == "node/2/out" and len(rows) == 2 and "done" not in counted:
+            if kind == MessageType.DONE and topic == "node/2/out" and len(rows) == 2 and "done" not in counted:
                 counted["done"] = 1
                 os.kill(broker.pid, signal.SIGKILL)
                 return True

@@ -16,7 +16,9 @@ set(sources
     "${here}/src/gs_client.c"
     "${here}/src/gs_espnow.c"
     "${here}/src/gs_inbox.c"
+    "${here}/src/gs_link_cipher.c"
     "${here}/src/gs_network.c"
+    "${here}/src/gs_node_radio.c"
     "${here}/src/gs_refuse.c"
     "${here}/src/gs_settings.c"
     "${here}/src/gs_store.c"
@@ -39,7 +41,7 @@ idf_component_register(
     PRIV_INCLUDE_DIRS "${here}/src" "${here}/portable" ${GOSSAMER_NODE_FOLDERS} "${firmware}/port/bare"
     PRIV_REQUIRES
         bootloader_support esp_driver_uart esp_driver_usb_serial_jtag esp_eth esp_event esp_netif esp_partition
-        esp_psram esp_wifi mqtt nvs_flash
+        esp_psram esp_wifi mbedtls mqtt nvs_flash
     EMBED_TXTFILES ${texts}
     KCONFIG "${here}/Kconfig")
 

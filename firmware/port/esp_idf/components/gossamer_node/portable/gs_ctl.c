@@ -115,6 +115,7 @@ static void take(gs_ctl_t *ctl, char byte)
     case 't': /* of true */
         ctl->ask |= ctl->depth == 1 && key_is(ctl, "ask");
         ctl->restart |= ctl->depth == 1 && key_is(ctl, "restart");
+        ctl->encrypts |= ctl->depth == 1 && key_is(ctl, "encrypts");
         break;
     default:
         break;
@@ -134,5 +135,6 @@ size_t gs_ctl_write(char text[GS_CTL_BYTES], uint32_t node, gs_mark_t got, bool 
     if (got.number) {
         (void)snprintf(have, sizeof have, "\"%" PRIu32 "\": [%" PRIu32 ", %" PRIu32 "]", node, got.session, got.number);
     }
-    return (size_t)snprintf(text, GS_CTL_BYTES, "{\"have\": {%s}, \"ask\": %s}", have, ask ? "true" : "false");
+    return (size_t)snprintf(text, GS_CTL_BYTES, "{\"have\": {%s}, \"ask\": %s, \"encrypts\": true}", have,
+                            ask ? "true" : "false");
 }

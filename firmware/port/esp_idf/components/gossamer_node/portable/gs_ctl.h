@@ -2,7 +2,7 @@
    written and read without memory
    for it.
 
-       {"have": {"0": [SESSION, NUMBER], "7": [SESSION, NUMBER]}, "ask": true}
+       {"have": {"0": [SESSION, NUMBER], "7": [SESSION, NUMBER]}, "ask": true, "encrypts": true}
 
    A new coordinator says {"restart": true}, since boards may still be in the run of one that has died.
 
@@ -26,6 +26,7 @@ typedef struct {
     bool has_have; /* there is a "have" */
     bool ask;
     bool restart;
+    bool encrypts;
     gs_mark_t mark; /* of the node; zeros: the other end has nothing of it */
     /* The reader's own. */
     char key[GS_CTL_KEY_BYTES];

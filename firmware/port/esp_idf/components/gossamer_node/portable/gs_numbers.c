@@ -1,7 +1,5 @@
 #include "gs_numbers.h"
 
-#include <string.h>
-
 #include "gs_bytes.h"
 
 #define LEN_BYTES 4u /* ahead of every message that is kept */
@@ -31,7 +29,7 @@ void gs_numbers_init(gs_numbers_t *numbers, uint32_t session, uint8_t *kept, uin
     };
 }
 
-const uint8_t *gs_numbers_wrap(gs_numbers_t *numbers, const uint8_t *frame, size_t frame_len, size_t *len)
+uint8_t *gs_numbers_next(gs_numbers_t *numbers, size_t frame_len, size_t *len)
 {
     if (!numbers->heard) {
         numbers->sent = (gs_mark_t){numbers->sent.session + 1, 0};
@@ -43,7 +41,6 @@ const uint8_t *gs_numbers_wrap(gs_numbers_t *numbers, const uint8_t *frame, size
     gs_store_u32(place, (uint32_t)*len);
     gs_store_u32(message, numbers->sent.session);
     gs_store_u32(message + 4, number);
-    memcpy(message + GS_ENVELOPE_BYTES, frame, frame_len);
     return message;
 }
 

@@ -1,7 +1,7 @@
 /* Numbers on MQTT messages (gossamer/link/mqtt.py): what hides that a broker gives a message twice, or loses it.
 
-   A message is one frame behind the session of its sender and a number that counts up from 1, both u32, little-endian.
-   This is a node's end: it sends on one topic and hears one. A message is kept until the other end has confirmed it.
+   A message is one encrypted frame behind the session of its sender and a number that counts up from 1, both u32,
+   little-endian.   This is a node's end: it sends on one topic and hears one. A message is kept until the other end has confirmed it.
 
    Until the coordinator is heard, every message begins a new session: a node may say HELLO for hours before anybody
    listens, and nobody shall ask for all of it. For the same reason the first message of a session is taken whatever its
@@ -32,14 +32,15 @@ typedef struct {
     uint32_t places;
 } gs_numbers_t;
 
-/* Bytes of memory that keep `messages` messages with frames of up to `mtu` bytes. */
+/* Bytes of memory that keep `messages` messages with encrypted frames of up to `mtu` bytes. */
 size_t gs_numbers_bytes(uint32_t mtu, uint32_t messages);
 
 /* `kept`: gs_numbers_bytes of memory, aligned to 4. There is at least one place. */
 void gs_numbers_init(gs_numbers_t *numbers, uint32_t session, uint8_t *kept, uint32_t mtu, uint32_t messages);
 
-/* Make a message of a frame of up to the MTU, and keep it; returns it, valid until as many others were made. */
-const uint8_t *gs_numbers_wrap(gs_numbers_t *numbers, const uint8_t *frame, size_t frame_len, size_t *len);
+/* Begin the next message, and keep it. The caller writes `frame_len` bytes, at most the MTU, behind its envelope. It is
+   valid until as many others were made as there are places. */
+uint8_t *gs_numbers_next(gs_numbers_t *numbers, size_t frame_len, size_t *len);
 
 typedef enum {
     GS_NUMBERS_FRAME, /* the frame stands behind the envelope */

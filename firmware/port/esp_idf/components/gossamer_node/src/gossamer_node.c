@@ -12,6 +12,7 @@
 #include "gs_bytes.h"
 #include "gs_heap.h"
 #include "gs_inbox.h"
+#include "gs_link_cipher.h"
 #include "gs_node.h"
 #include "gs_options.h"
 #include "gs_refuse.h"
@@ -23,8 +24,8 @@
 #include "gs_network.h"
 #endif
 #ifdef CONFIG_GOSSAMER_RADIO
-#include "gs_espnow.h"
 #include "gs_network.h"
+#include "gs_node_radio.h"
 #include "gs_radio.h"
 #endif
 
@@ -72,7 +73,7 @@ static void on_send(void *ctx, const uint8_t *frame, size_t len)
     (void)ctx;
 #ifdef CONFIG_GOSSAMER_RADIO
     if (goes_by_radio(frame)) {
-        gs_espnow_send(gs_load_u16(frame + 6), frame, len);
+        gs_node_radio_send(frame, len);
         return;
     }
 #endif
@@ -95,7 +96,7 @@ static uint32_t on_ticks(void *ctx)
 
 /* Random numbers are made of the radio's noise. Without a radio the converter of analogue signals can be their source,
    which nobody else may use meanwhile: so a node on a line gives it back, and one on QEMU's Ethernet, where nothing is
-   connected to it, keeps it for TLS. */
+   connected to it, keeps it for nonces and TLS. */
 static void begin_noise(void)
 {
 #if !defined(CONFIG_GOSSAMER_NETWORK_WIFI) && !defined(CONFIG_GOSSAMER_RADIO)
@@ -218,7 +219,7 @@ static void open_ways(const gs_settings_t *settings, const gs_config_t *config, 
     gs_network_listen(CONFIG_GOSSAMER_RADIO_CHANNEL);
 #endif
 #ifdef CONFIG_GOSSAMER_RADIO
-    gs_espnow_open((uint16_t)id, config->mtu);
+    gs_node_radio_open((uint16_t)id, config->mtu);
 #endif
     gs_way_open(settings, id, config->mtu);
 }
@@ -250,9 +251,13 @@ static void start(void)
     begin_noise();
     open_ways(&settings, &config, identity.id);
     esp_fill_random(nonce, sizeof nonce);
+    const uint8_t *key = settings.has_key ? settings.key : identity.key;
+#ifdef GS_HAS_LINK_CIPHER
+    gs_link_cipher_start(key);
+#endif
     end_noise();
-    const gs_err_t err = gs_node_init(&node, (uint16_t)identity.id, settings.has_key ? settings.key : identity.key,
-                                      &port, image, identity.image_bytes, arena, arena_bytes);
+    const gs_err_t err =
+        gs_node_init(&node, (uint16_t)identity.id, key, &port, image, identity.image_bytes, arena, arena_bytes);
     if (err == GS_ERR_RULES) {
         refuse_rules(RULES);
     }
@@ -270,10 +275,7 @@ static void handle(const gs_item_t *item)
     size_t len = 0;
 #ifdef CONFIG_GOSSAMER_RADIO
     if (item->kind == GS_ITEM_RADIO) {
-        const uint8_t *frame = gs_espnow_take(item, &len);
-        if (frame && gs_node_on_frame(&node, frame, len) == GS_OK) {
-            gs_espnow_trust(item, gs_load_u16(frame + 4));
-        }
+        gs_node_radio_take(&node, item);
         gs_inbox_free(item->bytes);
         return;
     }

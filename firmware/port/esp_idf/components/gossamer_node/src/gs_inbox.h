@@ -14,10 +14,11 @@
 typedef enum {
     GS_ITEM_MESSAGE, /* bytes of the way to the coordinator */
     GS_ITEM_WORDS,   /* the coordinator has `mark` of this node's messages; with `ask` it wants to know what we have */
-    GS_ITEM_CONNECTED, /* the way is there, for the first time or again */
-    GS_ITEM_RADIO,     /* an ESP-NOW message, and who sent it */
-    GS_ITEM_GONE,      /* board number `len` of a fleet has left */
-    GS_ITEM_RESTART,   /* a new coordinator has come */
+    GS_ITEM_CONNECTED,   /* the way is there, for the first time or again */
+    GS_ITEM_RADIO,       /* an ESP-NOW message, and who sent it */
+    GS_ITEM_GONE,        /* board number `len` of a fleet has left */
+    GS_ITEM_RESTART,     /* a new coordinator has come */
+    GS_ITEM_UNENCRYPTED, /* the coordinator does not encrypt */
 } gs_item_kind_t;
 
 typedef struct {

@@ -1,4 +1,4 @@
-/* Frames over MQTT, as gossamer/link/mqtt.py has them: this board is the end of one node.
+/* Encrypted frames over MQTT, as gossamer/link/mqtt.py has them: this board is the end of one node.
 
    The client's own task receives; what it must not do is wait for the node's task, which may be waiting for the client:
    where the inbox stays full, a message is dropped, and asked for again by its number.
@@ -18,6 +18,7 @@
 #include "gs_bytes.h"
 #include "gs_client.h"
 #include "gs_ctl.h"
+#include "gs_link_cipher.h"
 #include "gs_numbers.h"
 #include "gs_options.h"
 #include "gs_refuse.h"
@@ -37,6 +38,8 @@
 #define RESEND_MS 2000u      /* without a receipt; then twice as long, and so on */
 #define RESEND_MOST_MS 8000u /* well below the coordinator's patience */
 #define STARVED_MS 10000u    /* of failures to send, until a lack of memory is reported */
+#define TELL_AGAIN_MS 10000u
+#define WHY_BYTES 144u
 #define SENDING_BYTES 17300u /* of heap that sending was measured to take */
 
 static esp_mqtt_client_handle_t client;
@@ -92,7 +95,9 @@ static void post(const gs_item_t *item)
 
 static void end_message(uint32_t total)
 {
-    if (coming.is_words && coming.words.restart) {
+    if (coming.is_words && (coming.words.restart || coming.words.has_have) && !coming.words.encrypts) {
+        post(&(gs_item_t){.kind = GS_ITEM_UNENCRYPTED});
+    } else if (coming.is_words && coming.words.restart) {
         atomic_store(&is_dismissed, true);
         post(&(gs_item_t){.kind = GS_ITEM_RESTART});
     } else if (coming.is_words && coming.words.has_have) {
@@ -201,19 +206,19 @@ static void name_topic(char topic[TOPIC_BYTES], const char *run, const char *for
 
 size_t gs_way_message_bytes(uint32_t mtu)
 {
-    return GS_ENVELOPE_BYTES + mtu;
+    return GS_ENVELOPE_BYTES + GS_LINK_CIPHER_BYTES + mtu;
 }
 
 void gs_way_open(const gs_settings_t *settings, uint32_t node, uint32_t mtu)
 {
     const uint32_t messages = CONFIG_GOSSAMER_KEPT_MESSAGES;
     const int buffer_bytes = (int)(gs_way_message_bytes(mtu) + TOPIC_BYTES) + GS_CLIENT_HEAD_BYTES;
-    uint8_t *kept = heap_caps_malloc(gs_numbers_bytes(mtu, messages), MALLOC_CAP_8BIT);
+    uint8_t *kept = heap_caps_malloc(gs_numbers_bytes(GS_LINK_CIPHER_BYTES + mtu, messages), MALLOC_CAP_8BIT);
     receipts = xQueueCreate(RECEIPTS, sizeof(gs_mark_t));
     if (!kept || !receipts) {
         gs_refuse("there is not enough memory for the messages to keep", "choose fewer GOSSAMER_KEPT_MESSAGES");
     }
-    gs_numbers_init(&numbers, esp_random(), kept, mtu, messages);
+    gs_numbers_init(&numbers, esp_random(), kept, GS_LINK_CIPHER_BYTES + mtu, messages);
     own = node;
     name_topic(out_topic, settings->run, "node/%u/out", node);
     name_topic(in_topic, settings->run, "node/%u/in", node);
@@ -222,23 +227,52 @@ void gs_way_open(const gs_settings_t *settings, uint32_t node, uint32_t mtu)
     client = gs_client_start(settings, node, buffer_bytes, NULL, on_event);
 }
 
-/* A message without acknowledgement needs no place in the outbox, so it can still leave. */
-static void report_starvation(void)
+/* Tell the log and the coordinator why this node cannot go on. A message without acknowledgement needs no place in the
+   outbox, so it can leave without memory. */
+static void report_lost(const char *why)
 {
-    const size_t free_bytes = heap_caps_get_free_size(MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT);
-    if (free_bytes >= SENDING_BYTES) {
-        return;
-    }
-    char why[144];
-    char text[sizeof why + 32];
-    (void)snprintf(
-        why, sizeof why,
-        "it has run out of memory for sending, with %u bytes free; choose a smaller model, shard or FIFO, or "
-        "a module with PSRAM",
-        (unsigned)free_bytes);
+    char text[WHY_BYTES + 32];
     ESP_LOGE("gossamer", "%s", why);
     const int len = snprintf(text, sizeof text, "{\"lost\": %u, \"why\": \"%s\"}", (unsigned)own, why);
     (void)esp_mqtt_client_publish(client, own_ctl_topic, text, len, 0, 0);
+}
+
+static size_t free_bytes(void)
+{
+    return heap_caps_get_free_size(MALLOC_CAP_INTERNAL | MALLOC_CAP_8BIT);
+}
+
+static void report_starvation(void)
+{
+    char why[WHY_BYTES];
+    (void)snprintf(
+        why, sizeof why,
+        "it has run out of memory for messages, with %u bytes free; choose a smaller model, shard or FIFO, or "
+        "a module with PSRAM",
+        (unsigned)free_bytes());
+    report_lost(why);
+}
+
+static void report_unencrypted_coordinator(void)
+{
+    static bool has_told;
+    static TickType_t told;
+    const TickType_t now = xTaskGetTickCount();
+    if (!has_told || now - told >= pdMS_TO_TICKS(TELL_AGAIN_MS)) {
+        has_told = true;
+        told = now;
+        report_lost("the coordinator runs Gossamer 0.28.0 or earlier, which does not encrypt its frames; upgrade it");
+    }
+}
+
+/* Mbed TLS copies a message to the heap. Give the outbox time to free some, and report a shortage that lasts. */
+static void await_cipher_memory(uint32_t *waited_ms, uint32_t pause_ms)
+{
+    vTaskDelay(pdMS_TO_TICKS(pause_ms));
+    *waited_ms += pause_ms;
+    if (*waited_ms % STARVED_MS == 0) {
+        report_starvation();
+    }
 }
 
 /* Send a message from this task: what is only enqueued lies until the client's task wakes, up to a second, and leaves
@@ -251,7 +285,7 @@ static void publish(const char *topic, const uint8_t *message, size_t len)
     while (esp_mqtt_client_publish(client, topic, (const char *)message, (int)len, QOS, 0) < 0) {
         vTaskDelay(pdMS_TO_TICKS(FULL_MS));
         waited_ms += FULL_MS;
-        if (waited_ms % STARVED_MS == 0) {
+        if (waited_ms % STARVED_MS == 0 && free_bytes() < SENDING_BYTES) {
             report_starvation();
         }
     }
@@ -341,7 +375,11 @@ void gs_way_send(const uint8_t *frame, size_t len)
     }
     await_place();
     size_t message_len;
-    const uint8_t *message = gs_numbers_wrap(&numbers, frame, len, &message_len);
+    uint8_t *message = gs_numbers_next(&numbers, GS_LINK_CIPHER_BYTES + len, &message_len);
+    uint32_t waited_ms = 0;
+    while (!gs_link_encrypt(message, GS_ENVELOPE_BYTES, frame, len)) {
+        await_cipher_memory(&waited_ms, FULL_MS);
+    }
     publish(out_topic, message, message_len);
     if (numbers.sent.number % (numbers.places / 2) == 0) { /* early, so that the receipt comes before it is needed */
         ask_for_receipt();
@@ -350,10 +388,20 @@ void gs_way_send(const uint8_t *frame, size_t len)
 
 static const uint8_t *take_message(const gs_item_t *item, size_t *len)
 {
+    static uint32_t waited_ms;
+    bool lacks_memory;
+    const uint8_t *frame = gs_link_decrypt(item->bytes, GS_ENVELOPE_BYTES, item->len, len, &lacks_memory);
+    if (lacks_memory) { /* The attempt may have overwritten the message, so it is asked for again. */
+        atomic_store(&missed, true);
+        await_cipher_memory(&waited_ms, BUSY_MS);
+    }
+    if (!frame) {
+        return NULL;
+    }
+    waited_ms = 0;
     switch (gs_numbers_take(&numbers, item->bytes, item->len)) {
     case GS_NUMBERS_FRAME:
-        *len = item->len - GS_ENVELOPE_BYTES;
-        return item->bytes + GS_ENVELOPE_BYTES;
+        return frame;
     case GS_NUMBERS_ASK:
         say_what_we_have(false);
         break;
@@ -378,6 +426,9 @@ const uint8_t *gs_way_take(const gs_item_t *item, size_t *len)
         break;
     case GS_ITEM_RESTART:
         restart_if_dismissed();
+        break;
+    case GS_ITEM_UNENCRYPTED:
+        report_unencrypted_coordinator();
         break;
     case GS_ITEM_CONNECTED: /* what the broker held when it went is gone */
         say_what_we_have(true);
