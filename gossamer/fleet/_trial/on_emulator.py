@@ -51,7 +51,7 @@ def board_image(rules: Sequence[Path] = ()) -> Image:
     own = [*fleet_sources(with_api=False), BARE / "gs_flash.c", FIRMWARE / "port/xtensa_fleet/main.c"]
     include = [BARE, *(FIRMWARE / name for name in ("fleet", "fleet/include", "port/pc"))]
     sources = [*RUN_TIME, *core_sources(), *own, *rules]  # The vectors jump into RUN_TIME, and a jump reaches 128 KB.
-    symbols = {"GS_CODE_BYTES": (368 if rules else 294) * 1024}  # under ESP-IDF it runs from flash
+    symbols = {"GS_CODE_BYTES": (384 if rules else 310) * 1024}  # under ESP-IDF it runs from flash
     return toolchain.build_cached(
         toolchain.find(), sources, PORT / "link.ld", "gossamer-board.elf", include=include, symbols=symbols
     )
