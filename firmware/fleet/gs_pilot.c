@@ -216,6 +216,9 @@ gs_err_t gs_fleet_init(gs_fleet_t *fleet, uint16_t id, const uint8_t key[GS_KEY_
     fleet->parts = at;
     const gs_err_t opened = fleet->learner->open(fleet, data_key);
     fleet->parts = NULL;
+    if (opened == GS_OK) {
+        gs_fleet_tend_store(fleet, false);
+    }
     return opened;
 }
 

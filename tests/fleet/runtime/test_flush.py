@@ -207,6 +207,7 @@ def test_a_store_that_could_not_be_opened_is_refused(house):
     fail(house, 4, FOR_GOOD)
     house.on(0)
     heal(house)
+    assert flush(house) == REFUSED
     teach(house)
     house.run(5000)
     assert flush(house) == REFUSED
