@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet._broker.courier import Courier, Status
-from gossamer.fleet._broker.rollout import Plan, Rollout
+from gossamer.fleet._broker.rollout import Converse, Plan, Rollout
 from gossamer.fleet._folder.changes import Cost
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._folder.releases.review import losses_if_sent, lost_learning, review
@@ -229,16 +229,17 @@ def test_a_damaged_or_hostile_store_is_refused(out: Path) -> None:
             Store(out)
 
 
-def boards_with(
-    image: bytes, room_bytes: int = 520_192, *, release: int = 1, online: int = 2
-) -> Callable[[Courier, Callable[[], bool]], None]:
-    """Return a broker whose boards run an image, and to which nothing may be offered."""
+def boards_with(image: bytes, room_bytes: int = 520_192) -> Converse:
+    return broker_with([Status(Verdict.NONE, 1, image_crc(image), room_bytes, 0, 0, 0, 0)] * 2)
+
+
+def broker_with(statuses: list[Status]) -> Converse:
+    """Return a broker at which the first boards report these, and to which nothing may be offered."""
 
     def converse(courier: Courier, is_done: Callable[[], bool]) -> None:
         assert not courier.tickets
-        courier.ms, courier.samples = 1, dict.fromkeys(range(online), 9)
-        status = Status(Verdict.NONE, release, image_crc(image), room_bytes, 0, 0, 0, 0)
-        courier.statuses = dict.fromkeys(range(online), status)
+        courier.statuses = dict(enumerate(statuses))
+        courier.ms, courier.samples = 1, dict.fromkeys(courier.statuses, 9)
 
     return converse
 
@@ -264,9 +265,11 @@ def test_a_loss_or_too_much_ram_is_refused_before_anything_is_sent(
         list(Rollout(FleetFolder.read(out), Plan()).run(boards_with(running)))
 
 
-def said_before_sending(out: Path, running: int, online: int) -> list[str]:
+def said_before_sending(out: Path, *running: int) -> list[str]:
+    """Begin an update of boards that run these releases. Any further boards are away."""
     store, lines = Store(out), []
-    converse = boards_with(store.read(store.releases[running], "experiment.bin"), release=running, online=online)
+    crcs = {number: image_crc(store.read(store.releases[number], "experiment.bin")) for number in running}
+    converse = broker_with([Status(Verdict.NONE, number, crcs[number], 520_192, 0, 0, 0, 0) for number in running])
     with pytest.raises(InterruptedError):
         for line in Rollout(FleetFolder.read(out), Plan()).run(converse, Mock(side_effect=InterruptedError)):
             lines.append(line)
@@ -278,9 +281,9 @@ def test_over_the_air_a_second_build_does_not_hide_a_loss(out: Path) -> None:
     rebuild(out, "fleet.front.window=64")
     rebuild(out, "fleet.front.window=64", "fleet.peers=2")
     with pytest.raises(RunError, match="(?s)all their samples.*--anew"):
-        said_before_sending(out, running=2, online=2)
-    assert said_before_sending(out, running=3, online=2) == []
-    assert mentions(said_before_sending(out, running=3, online=1), "still run release 1 or 2 lose")
+        said_before_sending(out, 2, 2)
+    assert said_before_sending(out, 3, 3) == []
+    assert mentions(said_before_sending(out, 3), "still run release 1 or 2 lose")
 
 
 @pytest.mark.long
@@ -288,9 +291,10 @@ def test_a_board_that_is_away_may_run_a_later_release_than_the_others(out: Path)
     """It would get the new one from its neighbours when it returns."""
     rebuild(out, "fleet.front.window=64")
     rebuild(out, "train.lr=0.03")
-    assert said_before_sending(out, running=2, online=2) == []
+    build(out.parent / "fleet.toml", out, "train.lr=0.02", boards=3)
+    assert said_before_sending(out, 4, 2, 2) == []
     with pytest.raises(RunError, match="(?s)if any run release 3, boards lose all their samples.*--anew"):
-        said_before_sending(out, running=2, online=1)
+        said_before_sending(out, 4, 2)
 
 
 def test_too_little_room_or_an_unknown_image_is_refused_before_anything_is_sent(out: Path) -> None:
