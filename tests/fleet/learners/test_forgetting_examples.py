@@ -171,3 +171,17 @@ def test_a_board_that_forgets_itself_spares_nothing(house):
     house.say("forget", 1, 1)
     house.say("group", 1, 0)
     house.agree([0, 1], kept)
+
+
+@pytest.mark.parametrize("plan", [(1,), (0, 1)], ids=["entries", "drafts"])
+def test_unlabelled_windows_are_not_spared(house, plan):
+    house.build('fleet.background="a"')
+    kept = forget_while_away(house)
+    later = teach_away(house, plan)
+    before = house.state(1).samples
+    for _ in range(300):
+        house.show(1, house.make(0))
+        house.run(20)
+    assert house.state(1).samples > before
+    house.say("group", 1, 0)
+    house.agree([0, 1], kept + later)

@@ -110,6 +110,7 @@ def restore(house):
     house.on(0)
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("failures", [1, 5])
 def test_a_few_failures_in_any_write_cost_nothing(house, failures):
     stored = back_up_before_a_turn(house)
@@ -125,6 +126,7 @@ def test_a_few_failures_in_any_write_cost_nothing(house, failures):
     assert first > 15
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("stays_on", [True, False])
 def test_a_flash_that_fails_from_any_write_on_is_refused_until_it_has_all(house, stays_on):
     stored = back_up_before_a_turn(house)

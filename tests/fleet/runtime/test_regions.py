@@ -283,6 +283,39 @@ def test_a_full_store_says_once_how_to_remove_outdated_rows(site):
     assert ["forget" in line for line in site.logs[0] if "store is full" in line] == [True]
 
 
+@pytest.mark.parametrize("model", ["bursts", "examples"])
+def test_a_place_that_was_taught_while_the_flash_failed_is_stored_later(site, model):
+    site.begin(model)
+    site.say("group", 1, 1)
+    site.add(1, CELLAR)
+    site.say("fail", 1, 1, 10**6)
+    site.add(1, ATTIC, label=1)
+    site.settle()
+    assert site.say("flush", 1) != ["0"]
+    site.say("fail", 1, 0, 0)
+    site.settle()
+    site.settle()
+    assert site.say("flush", 1) == ["0"]
+    site.say("break", 1, 0)  # The start has another nonce.
+    site.on(1)
+    site.settle()
+    assert site.knows(1, CELLAR, ATTIC) == [True, True]
+
+
+@pytest.mark.parametrize("model", ["bursts", "examples"])
+def test_a_lesson_after_forget_keeps_its_place(site, model):
+    site.begin(model)
+    site.add(1, CELLAR)
+    site.settle()
+    site.say("group", 1, 1)
+    site.say("forget", 2, 1)
+    site.add(1, ATTIC, label=1)
+    site.settle()
+    site.say("group", 1, 0)
+    site.run(300_000)
+    assert site.knows(0, CELLAR, ATTIC) == [False, True]
+
+
 def test_a_lesson_that_forget_has_missed_keeps_its_place(site):
     """The board obeys its forgotten tally, and is taught again before its forgotten region comes."""
     site.begin()
