@@ -73,7 +73,8 @@ def compile_sources(options: Mapping[Path, Sequence[str]], folder: Path) -> list
 def linked_bytes(objects: Sequence[Path], application: Iterable[Path], elf: Path) -> int:
     """Return the flash that the objects take, without what neither the port nor the application's sources use."""
     tools = toolchain.find()
-    port = [path for path in (*NODE.glob("*/*.[ch]"), *FLEET.glob("src/*.[ch]")) if path.name != "gossamer_node.c"]
+    of_experiments = "gossamer_node.c", "gs_node_radio.c", "gs_link_cipher.c"  # No fleet's program links these.
+    port = [path for path in (*NODE.glob("*/*.[ch]"), *FLEET.glob("src/*.[ch]")) if path.name not in of_experiments]
     code = re.sub(r"(?s)/\*.*?\*/", "", "".join(path.read_text("utf-8") for path in (*port, *application)))
     roots = [f"--undefined={name}" for name in sorted(set(re.findall(r"\b(?:gs|gossamer)_\w+", code)))]
     command = [tools.linker, "--gc-sections", "--entry=gossamer_start", "--unresolved-symbols=ignore-all", *roots]
