@@ -18,7 +18,7 @@ from gossamer.errors import RunError
 from gossamer.link.mqtt import Client
 from gossamer.link.ports import free_port
 from tests.docs.tutorials import AS_FLEET, BLOCK, ON_HARDWARE, TUTORIALS, check_output
-from tests.hil.idf.desk import Desk, desk  # noqa: F401
+from tests.hil.idf.desk import HOST, Desk, desk  # noqa: F401
 from tests.link.test_mqtt import MOSQUITTO, needs_mosquitto
 
 
@@ -30,9 +30,9 @@ def printed_broker(page: str, port: int) -> Iterator[None]:
     path = f"{os.environ['PATH']}:{Path(str(MOSQUITTO)).parent}"
     with subprocess.Popen(["sh", "-c", script], env=os.environ | {"PATH": path}) as broker:
         try:
-            Client(Address("127.0.0.1", port, user="gossamer"), "a", "b", probe_bytes=None, wait_s=20).close()
+            Client(Address(HOST, 1883, user="gossamer"), "a", "b", probe_bytes=None, wait_s=20).close()
             with pytest.raises(RunError, match="Not authorized"):
-                Client(Address("127.0.0.1", port), "a", "b", probe_bytes=None)
+                Client(Address(HOST, 1883), "a", "b", probe_bytes=None)
             yield
         finally:
             broker.kill()
