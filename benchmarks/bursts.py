@@ -50,7 +50,8 @@ from gossamer.spec.wire import Header
 
 FRONTS = {
     "digits": 'kind = "words", file = "english_2"',
-    "hands": 'kind = "model", file = "{models}/mobilenet_025_96_inner_int8.tflite"',
+    "hands": 'kind = "model", file = "{models}/mobilenet_025_96_inner_int8.tflite", '
+    "low_light = false, check_view = false",
     "exercises": 'kind = "motion", channels = 6, rate_hz = 50, window = 128, step = 64, pose = true',
     "sounds": 'kind = "mel"',
     "wakewords": 'kind = "words", file = "english_2"',

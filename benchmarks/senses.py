@@ -11,7 +11,8 @@ The repository contains neither the recordings nor the models. DATA has these fo
     digits      Free Spoken Digit Dataset, four speakers. 150 clips are scored, between pauses of faint noise.
     wakewords   Picovoice's wake-word benchmark, in four groups. 66 clips are scored.
     sounds      Four folds of ESC-10, cut to the loudest 1.25 s of each clip. 80 clips are scored.
-    hands       Sign Language Digits Dataset, four groups of 15 people, 96 x 96. 150 pictures are scored with MobileNet.
+    hands       Sign Language Digits Dataset, four groups of 15 people, 96 x 96. 150 pictures are scored with MobileNet,
+                without `low_light` and `check_view`.
     exercises   seglearn's watch recordings, four of seven people per draw. Windows of 2.56 s are scored.
     talk        Read English from LibriSpeech, stored as the outputs of Google's speech embedding.
 
@@ -140,7 +141,7 @@ def sounds(setting: Setting, task: str, front: str) -> Figures:
 
 def hands(setting: Setting) -> Figures:
     """Measure the share of pictures that are answered correctly."""
-    setting.write_fleet(DIGITS, setting.backbone("model", EYE), "keep = 90")
+    setting.write_fleet(DIGITS, setting.backbone("model", EYE) + ", low_light = false, check_view = false", "keep = 90")
     setting.import_groups("hands", "*.zip")
     return setting.accuracy()
 

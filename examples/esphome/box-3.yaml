@@ -18,7 +18,6 @@ gossamer:
   classes: [hey luna]
   typed: true
   microphone: mic
-  backbone: english_3
   on_guess:
     - voice_assistant.start:
         wake_word: !lambda return x;

@@ -29,4 +29,3 @@ gossamer:
   say:
     blinds: [open the blinds, blinds up]
   microphone: mic
-  backbone: english_3 # the built-in speech model

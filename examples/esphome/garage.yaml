@@ -27,10 +27,8 @@ esp32_camera:
 
 gossamer:
   key: !secret fleet_key
-  classes: [open, closed]
+  classes: [open, closed] # the night is unknown until you teach each class at night
   camera: eye
   backbone: eye.zip
-  low_light: true # what is taught by day also holds at dusk, and a black picture is unknown
-  check_view: true # a blocked view is unknown, and so is the night until you teach each class at night
   # region: [40, 50, 25, 20] # for a small gate: left, top, width and height, in percent of the frame
   transport: none # another camera sees another door

@@ -37,7 +37,6 @@ gossamer:
   classes: [lights on, lights off]
   typed: true
   microphone: mic
-  backbone: english_3
   # With these lines and a light whose id is `led`, say the wake word first, and the command while that light is on.
   # wake_word: hey jarvis
   # on_wake: [light.turn_on: led]

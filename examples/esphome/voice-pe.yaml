@@ -32,7 +32,6 @@ gossamer:
   classes: [hey luna]
   typed: true
   microphone: { microphone: mic, channels: 1, gain_factor: 4 } # The original wake word uses this channel too.
-  backbone: english_3
   on_guess:
     - voice_assistant.start:
         wake_word: !lambda return x;

@@ -30,6 +30,7 @@ from gossamer.experiment import (
 )
 from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._config.config import POLICY_DEFAULTS, FleetConfig
+from gossamer.fleet._config.defaults import CAMERA_SWITCHES
 from gossamer.fleet._config.fleet import FleetSection
 from gossamer.fleet._config.front import FrontSection, front_options
 from gossamer.fleet._config.named_boards import named_boards
@@ -140,7 +141,8 @@ def _front() -> Schema:
             properties[name] = {"description": attribute_docstring(name, FrontSection), **_field(field)}
         for option in (option for option in fields(cls) if option.name in front_options(kind)):
             is_path = option.name == "file"
-            value = {"type": "string"} if is_path else {**_type(types[option.name]), "default": option.default}
+            default = True if option.name in CAMERA_SWITCHES else option.default
+            value = {"type": "string"} if is_path else {**_type(types[option.name]), "default": default}
             properties[option.name] = {"description": attribute_docstring(option.name, cls), **value}
         needed = [name for name, field in common.items() if field.is_required() and name not in cls.defaults({}, False)]
         required = ["file"] if "file" in properties else needed  # a backbone can supply the sizes

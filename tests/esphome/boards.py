@@ -37,15 +37,25 @@ def build(folder: Path, block: dict, python: Path = PYTHON, on_guess: str = "") 
         text += f"packages: [!include {json.dumps(str(HERE / 'listening.yaml'))}]\n"
     if "accelerometer" in block:
         text += f"packages: [!include {json.dumps(str(HERE / 'shaken.yaml'))}]\n"
-    (folder / "board.yaml").write_text(text + (HERE / "host.yaml").read_text())
+    text += (HERE / "host.yaml").read_text()
     project = folder / ".esphome" / "build" / "board"
+
+    def generate(*options: str) -> subprocess.CompletedProcess:
+        """Accept what a board of the folder's previous build would lose."""
+        (folder / "board.yaml").write_text(text)
+        done = esphome("compile", *options, "board.yaml", cwd=folder, python=python)
+        if done.returncode == 0 or not (line := re.search(r"`(accept_loss: \S+)`", done.stdout)):
+            return done
+        (folder / "board.yaml").write_text(text.replace("\ngossamer:\n", f"\ngossamer:\n  {line[1]}\n"))
+        return esphome("compile", *options, "board.yaml", cwd=folder, python=python)
+
     if python != PYTHON:  # the newest ESPHome compiles for `host` without PlatformIO itself
-        done = esphome("compile", "board.yaml", cwd=folder, python=python)
+        done = generate()
         assert done.returncode == 0 and not re.search(r"gossamer\S+ warning:", done.stdout), done.stdout
         (program,) = project.glob(".*/board/program")
         shutil.copy(program, project)
         return project
-    done = esphome("compile", "--only-generate", "board.yaml", cwd=folder)
+    done = generate("--only-generate")
     assert done.returncode == 0, done.stdout
     settings = configparser.ConfigParser()
     settings.read(project / "platformio.ini")

@@ -48,7 +48,7 @@ esp32_camera: {id: eye, i2c_id: bus, external_clock: {pin: 4}, data_pins: [13, 1
   vsync_pin: 25, href_pin: 23, pixel_clock_pin: 22}
 """
 EYE = f"udp:\n{CAMERA}{GOOD}  camera: eye\n"
-WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  backbone: english_3\n"
+WORDS = f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n"
 TYPED = WORDS.replace("[a, b]", "[lights on, lights off]") + "  typed: true\n"
 SPEAKER = "speaker: [{platform: i2s_audio, id: loud, dac_type: external, i2s_dout_pin: 15}]\n"
 STOP = "  on_guess:\n    - gossamer.stop_listening:\n"
@@ -61,7 +61,7 @@ link.mtu_bytes = 250
 classes = ["lights on", "lights off", "blinds"]
 typed = true
 say = { blinds = ["open the blinds", "blinds up"] }
-front = { kind = "words", file = "english_3" }
+front = { kind = "words" }
 """
 
 REFUSED = {
@@ -95,9 +95,9 @@ REFUSED = {
     "gossamer.stop_listening needs a `microphone`": FAST + STOP,
     "only for a microphone with `classes`": f"{FAST}  press_first: true\n",
     "Typed commands need a `microphone`": f"{FAST}  typed: true\n",
-    "there is no speech model; write `backbone: english_3`": TYPED.replace("  backbone: english_3\n", ""),
-    "english_1 has no text encoder; write": TYPED.replace("english_3", "english_1"),
-    "mute.zip has no text encoder; run `gossamer models esphome` again": TYPED.replace("english_3", "mute.zip"),
+    "there is no speech model; write `backbone: english_3`": f"{TYPED}  backbone: none\n",
+    "english_1 has no text encoder; write": f"{TYPED}  backbone: english_1\n",
+    "mute.zip has no text encoder; run `gossamer models esphome` again": f"{TYPED}  backbone: mute.zip\n",
     "is also the command of the class 'lights on'": f"{TYPED}  wake_word: lights on\n",
     "never runs without a `wake_word`": f"{TYPED}  on_wake: [delay: 1s]\n",
     "did you mean 'lights on'?": f"{TYPED}  say: {{light on: lamp on}}\n",
@@ -108,7 +108,8 @@ REFUSED = {
     "A camera needs a `backbone`": EYE,
     "This is only for `sensors`": f"{EYE}  backbone: eye.zip\n  levels: 2min\n",
     "have no hold time": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n  hold: 5s\n",
-    "lacks the scaling of its features": f"{EYE}  backbone: unscaled.zip\n  low_light: true\n",
+    "lacks the scaling of its features": f"{EYE}  backbone: unscaled.zip\n",
+    "This accepts one particular loss": f"{FAST}  accept_loss: true\n",
     "applies only to a camera": f"{FAST}  low_light: true\n",
     "must lie inside the picture": f"{EYE}  backbone: eye.zip\n  region: [90, 0, 20, 20]\n",
     "absent.zip cannot be read": f"{EYE}  backbone: absent.zip\n",
@@ -146,21 +147,19 @@ ACCEPTED = {
     "variant: ESP32C3\n": f"{FAST}esp32: {{variant: esp32c3}}\n",
     "add `levels: 2min` and `hold: 5min`": FAST.replace("[fast]", "[slow]"),
     "add a time such as `hold: 5min`": FAST,
-    "write `backbone: english_3` and remove": f"udp:\n{MIC}}}]\n{GOOD}  microphone: mic\n",
+    "write `backbone: english_3` and remove": f"{WORDS}  backbone: none\n",
     "tested with ESPHome 2026.12, not 2027.1.0": f"# as 2027.1.0\n{FAST}",
     "Sensor 'calm' is so slow that only its present value counts": FAST.replace("[fast]", "[calm]"),
     "only about 180,000 are free in one piece": f"{CAMERA}gossamer_model: {{model: tight.zip, camera: eye}}\n",
     f"name: Teach 关 ({zlib.crc32('关'.encode()):08x})": FAST.replace("[a, b]", "[开, 关]"),
-    "Add `low_light: true`": f"{EYE}  backbone: unscaled.zip\n",
+    "low_light: false\n": f"{EYE}  backbone: unscaled.zip\n  low_light: false\n",
     "low_light: true\n": f"{EYE.replace('[a, b]', str(list('abcdefghij')))}  backbone: eye.zip\n  low_light: true\n",
-    "Add `check_view: true`": f"{EYE}  backbone: eye.zip\n  low_light: true\n",
     "- 20.5\n": f"{EYE}  backbone: eye.zip\n  check_view: true\n  region: [40%, 50, 25, 20.5]\n",
     "name: Teach stop\n": FAST.replace("[a, b]", "[开, stop, 关]"),
     "partitions: ": f"{FAST}{CHIP}, partitions: whole.csv}}\n",
     "pixel_range:": f"{CAMERA}gossamer_model: {{model: int16.zip, camera: eye, pixel_range: [-1, 1]}}\n",
     "will get black as -2 and white as 3.1": f"{CAMERA}gossamer_model: {{model: normalized.zip, camera: eye}}\n",
     "name: Teach normal": f"gossamer: {{key: {KEY}, learn_normal: 9s, sensors: [{{id: odd, range: [0, 9]}}]}}\n",
-    "add `hold: 15s`": MACHINE,
     "write `accelerometer:` in place of": MACHINE,
     "name: Changed band": SHAKEN,
     "sensitivity: 0.5": f"{SHAKEN}  sensitivity: 50%\n",
@@ -228,7 +227,7 @@ def test_an_owners_speech_model_takes_typed_commands(tmp_path):
     (tmp_path / "mine.text").write_bytes(encoder + zlib.crc32(encoder).to_bytes(4, "little"))
     assert main(["models", "esphome", str(tmp_path / "mine.tflite"), "-o", str(tmp_path / "mine.zip")]) == 0
     rules = "  variants: true\n  margin: 0.03\n  wake_word: hey jarvis\n"
-    (tmp_path / "board.yaml").write_text(f"{TYPED.replace('english_3', 'mine.zip')}{rules}{HEAD}{CHIP}}}\n")
+    (tmp_path / "board.yaml").write_text(f"{TYPED}  backbone: mine.zip\n{rules}{HEAD}{CHIP}}}\n")
     done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     folder = tmp_path / ".esphome" / "build" / "board" / "gossamer-fleet"
@@ -272,7 +271,7 @@ def test_an_example_generates_a_project(name, folder, python, tmp_path):
 
 def test_a_stored_speech_model_in_format_2_keeps_its_settings(tmp_path):
     shutil.copy(ROOT / "tests/stored/esphome-2.zip", tmp_path / "mine.zip")
-    (tmp_path / "board.yaml").write_text(f"{WORDS.replace('english_3', 'mine.zip')}{HEAD}{CHIP}}}\n")
+    (tmp_path / "board.yaml").write_text(f"{WORDS}  backbone: mine.zip\n{HEAD}{CHIP}}}\n")
     done = esphome("compile", "--only-generate", "board.yaml", cwd=tmp_path)
     assert done.returncode == 0, done.stdout
     fleet = FleetFolder.read(tmp_path / ".esphome/build/board/gossamer-fleet")

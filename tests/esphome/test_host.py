@@ -132,6 +132,35 @@ def test_one_board_is_taught_exercises_and_another_reports_them(folder, python, 
     pupil.wait_for("Guess", "unknown")
 
 
+@pytest.mark.parametrize("learning", [{"classes": ["a", "b"]}, {"learn_normal": "5s"}], ids=["classes", "anomaly"])
+def test_a_board_keeps_its_examples_from_a_build_that_knew_nothing_of_them(learning, folder, start, tmp_path):
+    def build_elsewhere(far, **options):
+        for path in "gossamer-builds", ".esphome/build/board/gossamer-fleet":
+            shutil.rmtree(folder / path, ignore_errors=True)
+        sensors = [{"id": name, "range": [-far, far]} for name in "yzx"]
+        return start(build(folder, {**learning, "sensors": sensors, "hold": "1s", **options}), "a", 1)
+
+    def restart(board, far, **options):
+        board.cut_power()
+        return build_elsewhere(far, **options)
+
+    np.random.default_rng(0).normal(0, 0.3, (600, 3)).astype("<f4").tofile(tmp_path / "rows")
+    board = build_elsewhere(2)
+    board.call("play_rows", path=str(tmp_path / "rows"))
+    board.run_for(5)
+    board.press("Teach a" if "classes" in learning else "Teach normal")
+    board.wait(lambda: board.states.get("Examples", 0) > 0)
+    board.run_for(2)
+
+    board = restart(board, 4)
+    board.wait(lambda: "accept_loss" in board.log)
+    code = re.search(r"`accept_loss: (\S+)`", board.log)[1]
+    board = restart(board, 2)
+    board.wait(lambda: board.states.get("Examples", 0) > 0)
+    board = restart(board, 4, accept_loss=code)
+    board.wait_for("Examples", 0)
+
+
 def test_a_plug_that_reports_changes_gives_one_notice(folder, start):
     """With a linear boundary, the heater's lessons put 140 W and 60 W on the side of `finished`."""
     block = {"classes": ["running", "finished"], "sensors": ["power"], "levels": "2s", "hold": "4s"}
@@ -179,7 +208,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
     def say(board, group, word, turn):
         board.call("play_sound", path=recording(tmp_path, group, word, turn))
 
-    project = build(folder, {"classes": words, "microphone": "mic", "backbone": "english_3"})
+    project = build(folder, {"classes": words, "microphone": "mic"})
     boards = teacher, pupil = start(project, "a", 1), start(project, "b", 2)
     for board in boards:
         board.wait_for("Peers", 1)
@@ -214,7 +243,7 @@ def test_spoken_words_at_16_khz_through_a_backbone(folder, start, tmp_path, caps
 def relay(folder, tmp_path_factory):
     """Build a board with the automation of the example relay.yaml. Its classes are said as the recordings' words."""
     example = (ROOT / "examples" / "esphome" / "relay.yaml").read_text()
-    block = {"classes": ["lights on", "lights off"], "microphone": "mic", "backbone": "english_3"}
+    block = {"classes": ["lights on", "lights off"], "microphone": "mic"}
     block["say"] = {"lights on": "jarvis", "lights off": ["lights off", "computer"]}
     project = build(folder, block, on_guess=example.split("  on_guess:\n")[1])
     copy = tmp_path_factory.mktemp("relay")

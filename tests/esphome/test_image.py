@@ -165,7 +165,7 @@ def test_the_component_knows_the_speech_models_of_a_fleet_file():
 
 @pytest.mark.parametrize(
     ("name", "choice"),
-    [("english_1", ""), ("english_2", 'front.file = "english_2"'), ("english_3", 'front.file = "english_3"')],
+    [("english_1", 'front.file = "english_1"'), ("english_2", 'front.file = "english_2"'), ("english_3", "")],
 )
 def test_a_built_in_speech_model_gives_the_image_of_a_fleet_file_that_sets_nothing_else(name, choice, tmp_path):
     model, export = f"models/speech/{name}.tflite", (COMPONENTS / f"gossamer/{name}.zip").relative_to(ROOT)

@@ -272,7 +272,7 @@ def test_the_boards_learn_from_the_camera(visit: Visit) -> None:
 def test_a_region_is_shown_and_saved_lessons_are_not_cropped_twice(profile: Any, tmp_path: Path) -> None:
     begin(tmp_path / "p", "camera")
     file = tmp_path / "p/camera.toml"
-    file.write_text(file.read_text().replace("check_view = true }", "check_view = true, region = [25, 10, 40, 40] }"))
+    file.write_text(file.read_text().replace('"edges.tflite" }', '"edges.tflite", region = [25, 10, 40, 40] }'))
     write_site([load_fleet(file)], tmp_path / "site")
     with FileServer(tmp_path / "site") as server, visits(profile, server.address) as visit:
         visitor = visit()

@@ -165,10 +165,11 @@ class FleetSection(LearnerOptions):
     0 stands for the duration of a window. With this option, `debounce_s` drops the events of any class whose
     confidence is below 0.8, and no others, because the end of a long gesture can resemble a short one."""
     hold_s: Annotated[float, Field(ge=0, le=86400)] = 0.0
-    """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once."""
+    """A new state, or an anomaly, is reported only after it has lasted this many seconds. 0 reports it at once. With
+    `learn_normal_s`, the default is 15."""
     learn_normal_s: Annotated[int, Field(ge=1, le=4_000_000)] | None = None
     """Learn what is normal for this many seconds, and then report anomalies. It replaces `classes` and `[model]`.
-    With the front end `vibration`, boards follow slow changes and report `changed` or `louder`, and `hold_s` is 15."""
+    With the front end `vibration`, boards follow slow changes and report `changed` or `louder`."""
     follow_drift: Annotated[float, Field(ge=0, le=DRIFT_PERCENT_MAX / 100)] | None = None
     """Let the limit of anomalies rise with slow drift, by at most this fraction, in steps of 0.01. Only with
     `learn_normal_s`, and not with the front end `vibration`."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
@@ -54,6 +54,7 @@ from gossamer.fleet._config.config import (
 )
 from gossamer.fleet._config.config import FleetSection as FleetSection
 from gossamer.fleet._config.converting import ConversionError
+from gossamer.fleet._config.defaults import HOLD_S, Unstated, add_camera_defaults, add_signal_defaults
 from gossamer.fleet._config.device import DeviceSection
 from gossamer.fleet._config.front import FrontSection, complete_front
 from gossamer.fleet._config.named_boards import complete_boards
@@ -103,6 +104,7 @@ class Fleet:
     tuning_obstacles: tuple[str, ...] = ()  # Without these options of the file, `adapts_training` would be true.
     measured_file: str = ""  # The name that `fleet.trial.measured` gave; the option holds the contents.
     states_loss: bool = False  # `link.loss` is set, perhaps to 0.
+    unstated: Unstated = field(default_factory=dict, compare=False)  # See defaults.py.
 
     @property
     def can_forget_others(self) -> bool:
@@ -210,9 +212,12 @@ class FleetLoader(OtherLoader):
             self._note(*finding)
         for finding in complete_boards(tables.get("fleet")):
             self._note(*finding)
+        is_stored = not self._run_files
+        unstated = add_signal_defaults(tables, is_stored=is_stored)
         self._complete_front(tables)
+        unstated = {**unstated, **add_camera_defaults(tables, is_stored=is_stored)}
         trial = own.get("trial") if isinstance(own := tables.get("fleet"), dict) else None
-        stored = None if self._run_files else STORED_MEASUREMENTS
+        stored = STORED_MEASUREMENTS if is_stored else None
         measured_file = self._read_measured(trial, ("fleet", "trial", "measured"), stored)
         _add_speech_defaults(tables)
         overrides = [*overrides, *self._convert_layers(tables), *self._complete_layers(tables)]
@@ -248,6 +253,7 @@ class FleetLoader(OtherLoader):
             samples_file=config.model.samples,
             measured_file=measured_file,
             states_loss="loss" in config.link.model_fields_set,
+            unstated=unstated,
         )
 
     def written(self, overrides: Sequence[str]) -> dict[str, Any]:
@@ -487,7 +493,7 @@ def _add_normal_defaults(tables: Tables) -> None:
     if isinstance(fleet, dict) and "learn_normal_s" in fleet:
         if isinstance(fleet.get("front"), dict) and fleet["front"].get("kind") == "vibration":
             fleet.setdefault("classes", list(VIBRATION_CLASSES))
-            fleet.setdefault("hold_s", 15)
+            fleet.setdefault("hold_s", HOLD_S)  # Stored fleets had this default too.
         fleet.setdefault("classes", list(NORMAL_CLASSES))
         tables.setdefault("model", {"kind": "anomaly"})
 

@@ -18,7 +18,7 @@ from gossamer.spec._fronts import Backbone, FrontEnd, front_class
 from gossamer.spec.constants import Front
 
 STORED_BACKBONE: Final = "backbone.tflite"  # in the folder of a fleet
-# The speech models that `file` can name. Stored examples depend on the model, so the first stays the default.
+# The speech models that `file` can name. The last is the default.
 SPEECH_MODELS: Final = ("english_1", "english_2", "english_3")
 _BUILT_IN: Final = bundled("models") / "speech"
 _MEAN_OF_MAX: Final = 64
@@ -150,8 +150,7 @@ def complete_front(fleet: Any, folder: Path, *, is_stored: bool) -> list[Finding
     assert isinstance(table, dict)
     key, name, kind = ("fleet", "front", "file"), table.get("file"), table["kind"]
     if "file" in front_options(Front[kind.upper()]):
-        if kind == "words" and (name is None or (name in SPEECH_MODELS and not (folder / name).is_file())):
-            name = name or SPEECH_MODELS[0]
+        if kind == "words" and name in SPEECH_MODELS and not (folder / name).is_file():
             path, fix = _BUILT_IN / f"{name}.tflite", "install Gossamer again"
         elif isinstance(name, str):
             other = f'or write "{SPEECH_MODELS[-1]}", which is built in' if kind == "words" else _MAKE

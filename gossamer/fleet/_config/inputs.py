@@ -10,6 +10,7 @@ from typing import Any
 
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._data import digest
+from gossamer.fleet._config.defaults import stated_overrides
 from gossamer.fleet._config.fleet import Fleet
 
 
@@ -47,7 +48,9 @@ def inputs_digest(fleet: Fleet, tables: Mapping[str, Any]) -> str:
     except OSError as error:
         raise ExperimentError([Problem(str(error.filename), "", f"cannot be read: {error.strerror}")]) from error
     backbone = fleet.own.front.file
-    text = json.dumps([tables, files, backbone.crc if backbone else None], sort_keys=True)
+    text = json.dumps(
+        [tables, files, backbone.crc if backbone else None, *stated_overrides(fleet.unstated)], sort_keys=True
+    )
     return hashlib.sha256(text.encode()).hexdigest()
 
 

@@ -19,7 +19,7 @@ from gossamer.fleet._image.learned_rows import disclosure_warnings
 from gossamer.fleet._image.row_tables import range_warnings
 from gossamer.fleet._image.wear import wear_warnings
 from gossamer.fleet._weights.protection import protection_warnings
-from gossamer.spec.constants import HEADER_BYTES, REGION_BYTES, SEAL_BYTES, SIGNATURE_SIDE_MIN, TAG_BYTES
+from gossamer.spec.constants import HEADER_BYTES, REGION_BYTES, SEAL_BYTES, TAG_BYTES
 
 _REGION_FRAME_BYTES: Final = HEADER_BYTES + SEAL_BYTES + 1 + REGION_BYTES + TAG_BYTES
 
@@ -42,8 +42,6 @@ def cautions(fleet: Fleet, image: bytes, boards: int, untaught: int = 0) -> Iter
             'hint: a machine that warms up raises alarms; front = { kind = "vibration" } with your channels and '
             "rate_hz follows slow changes, but boards must learn again"
         )
-    elif fleet.learner.learns_normal and "hold_s" not in fleet.own.model_fields_set:
-        yield "hint: every brief anomaly raises an alarm; set hold_s = 15 under [fleet] to report only those that last"
     for problem in (*fleet.own.check_board_pins(), *fleet.own.check_action_pins()):
         yield f"warning: {problem.what}; {problem.fix}"
     for warning in idle_in_fleet(fleet.rules).values():
@@ -79,22 +77,8 @@ def _region_cautions(fleet: Fleet) -> Iterator[str]:
 
 
 def _picture_cautions(fleet: Fleet) -> Iterator[str]:
-    """Yield at most one hint at a time, and a warning if the view cannot be checked."""
-    front = fleet.own.front
-    if front.picture is None:
-        return
-    can_check = fleet.learner.shares_samples or fleet.has_means
-    if front.low_light is None:
-        yield (
-            "hint: add low_light = true to fleet.front, so that lessons also hold in dim light and a black picture is "
-            "unknown; boards must then be taught again, and low_light = false hides this hint"
-        )
-    elif front.check_view is None and can_check and min(front.picture[:2]) >= SIGNATURE_SIDE_MIN:
-        yield (
-            "hint: add check_view = true to fleet.front, so that untaught light and a blocked view are unknown; "
-            "boards must then be taught again, and check_view = false hides this hint"
-        )
-    if front.check_view and not can_check:
+    """Warn if the view cannot be checked."""
+    if fleet.own.front.check_view and not (fleet.learner.shares_samples or fleet.has_means):
         yield 'warning: fleet.front.check_view rejects no picture, because it needs [model] kind = "examples" or means'
 
 

@@ -12,6 +12,7 @@ import numpy as np
 
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml
+from gossamer.fleet._config.defaults import keeping_lines
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.weights import layer_options
 from gossamer.fleet._config.window_order import reads_by_reading
@@ -38,6 +39,7 @@ class Harm(Enum):
     RECORDED_LESSONS = auto()  # These are in the image, and come from `fleet.lessons`.
     PROGRAM = auto()  # The program has to change together with the image.
     MIXED_IMAGES = auto()  # Boards cannot work together until all of them have the new image.
+    DEFAULTS = auto()  # Boards behave otherwise, although the fleet file does not ask for that.
     OLD_FIRMWARE = auto()  # The firmware of an earlier version cannot take the image.
 
 
@@ -113,6 +115,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
             *lost_samples,
             *_lost_lessons(before, fleet, image, has_same_features),
             *_program_costs(before.fleet, fleet, old, new),
+            *_changed_defaults(before.fleet, fleet),
         ],
         keeps_weights=has_weights and (is_same_model or only_grows),
         keeps_samples=not lost_samples,
@@ -228,6 +231,11 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
     if fleet.bursts and fleet.rules.network.frozen and not before.rules.network.frozen:
         sentence = "with frozen layers, firmware before 0.21.0 forgets the given classes sooner: flash the program too"
         yield Cost(Harm.OLD_FIRMWARE, sentence)
+
+
+def _changed_defaults(before: Fleet, fleet: Fleet) -> Iterator[Cost]:
+    if lines := list(keeping_lines(before.unstated, fleet.unstated)):
+        yield Cost(Harm.DEFAULTS, f"the defaults have changed; to keep what boards have, write {' and '.join(lines)}")
 
 
 def _hidden_causes(before: Fleet, fleet: Fleet, options: list[str], is_same_model: bool) -> Iterator[str]:

@@ -24,6 +24,7 @@ from gossamer._util.formats import check_format
 from gossamer._util.keys import read_key
 from gossamer.errors import RunError
 from gossamer.experiment._own_rules import complete_copy
+from gossamer.fleet._config.defaults import stated_overrides
 from gossamer.fleet._config.fleet import Fleet, load_stored_fleet
 from gossamer.fleet._config.front import STORED_BACKBONE
 from gossamer.fleet._config.trial import STORED_MEASUREMENTS
@@ -117,7 +118,8 @@ class FleetFolder:
     def files(self) -> dict[str, bytes]:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
         files = {FLEET_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
-        info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": self.fleet.overrides}
+        overrides = [*stated_overrides(self.fleet.unstated), *self.fleet.overrides]
+        info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": overrides}
         if self.ids:
             info["ids"] = self.ids
         if (backbone := self.fleet.own.front.file) is not None:

@@ -15,6 +15,7 @@ from gossamer._results.recorded import is_run, way_to_weights
 from gossamer._util.details import Detail
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line
+from gossamer.fleet._config.defaults import former_line
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._config.weights import MODEL_FILE_WAYS, SOURCES, is_model_file
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
@@ -199,7 +200,9 @@ def check_given(fleet: Fleet, given: Given) -> None:
     if given.front is not None and given.front != own:
         key = next(key for key in own | given.front if own.get(key) != given.front.get(key))
         what = f"was trained with front.{key} = {given.front.get(key)!r}, not {own.get(key)!r}"
-        raise _refusal(fleet, what, "use the same fleet.front, or train again")
+        is_new_default = fleet.unstated.get(f"front.{key}")
+        fix = f"write {former_line(f'front.{key}')}" if is_new_default else "use the same fleet.front"
+        raise _refusal(fleet, what, f"{fix}, or train again")
     if (features := given.scaling.shape[1]) != fleet.own.front.features:
         what = f"was trained on {features} features, but fleet.front gives {fleet.own.front.features}"
         raise _refusal(fleet, what, "train on the fleet's own traces with `gossamer fit`")

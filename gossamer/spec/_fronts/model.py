@@ -32,9 +32,12 @@ class Model(FrontEnd):
     counts_per_unit: float = 1.0
     """Sensor counts per unit of the model's input."""
     low_light: bool = False
-    """Level the brightness of pictures, teach two darker copies of each, and answer "unknown" when it is too dark."""
+    """Level the brightness of pictures, teach two darker copies of each, and answer "unknown" when it is too dark.
+    Only for pictures."""
     check_view: bool = False
-    """Answer "unknown" for a picture that resembles no lesson, because its light is new or the view is blocked."""
+    """Answer "unknown" for a picture that resembles no lesson, because its light is new or the view is blocked.
+    Only for pictures of 24 x 24 or more. It is off by default for a network, unless that has `means` and no `layers`,
+    `weights` or `ask`, and for anomalies."""
     region: tuple[float, ...] = ()
     """The part of the camera's frame to look at: its left, top, width and height, in percent."""
 

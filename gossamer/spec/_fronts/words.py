@@ -23,7 +23,7 @@ class Words(Sound):
     """Use the outputs of a streaming speech model, which reads log10(power) + 2 of each mel band."""
 
     file: Backbone | None = None
-    """The speech model: the built-in `english_3`, `english_2` or `english_1` (the default), or a `.tflite` file."""
+    """The speech model: the built-in `english_3` (the default), `english_2` or `english_1`, or a `.tflite` file."""
     mel: bool = False
     """Append the features of the front end `mel`."""
 

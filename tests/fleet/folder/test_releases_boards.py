@@ -447,7 +447,7 @@ def test_a_backbones_weights_travel_only_when_they_change(tmp_path: Path, monkey
     monkeypatch.setattr(
         _backbone, "export_backbone", lambda *given, **named: export_backbone(*given, **named | PORTABLE)
     )
-    file, out = write_file(tmp_path, 'kind = "model"', eye(0)), tmp_path / "out"
+    file, out = write_file(tmp_path, 'kind = "model", low_light = false', eye(0)), tmp_path / "out"
     write_pictures(tmp_path, 40)
     labels = tmp_path / "traces/a/pictures.csv"
     labels.write_text(labels.read_text().replace("37.png,,", "37.png,high,"))

@@ -21,7 +21,6 @@ from gossamer._extras.esphome import export_bundle
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes, check_fit
 from gossamer.spec._fronts._light import darken, is_dark, level
@@ -118,15 +117,9 @@ def test_the_copies_are_darker_noisy_and_shifted_and_the_second_is_grey() -> Non
     assert [divmod(int(copy[..., 2].argmax()), 96) for copy in (half, quarter)] == [(34, 56), (46, 44)]
 
 
-def test_the_option_is_only_for_pictures_and_is_hinted_at_once(tmp_path: Path) -> None:
+def test_the_option_is_only_for_pictures(tmp_path: Path) -> None:
     with pytest.raises(GossamerError, match="low_light.*pictures"):
         fleet_of(tmp_path, f"{LOW_LIGHT}, rate_hz = 100, step = 64", dense((1, 64, 3)))
-    images, hints = [], []
-    for option in "", ", low_light = false", ", low_light = true":
-        fleet = fleet_of(tmp_path, f'kind = "model"{option}', eye())
-        images.append(build_fleet_image(fleet, scaling=np.ones((2, 12), np.float32)))
-        hints.append([mentions(line, "hint", "low_light = true") for line in cautions(fleet, images[-1], 2)])
-    assert hints == [[True], [], []] and images[0] == images[1] != images[2]
 
 
 def random_pictures(shape: tuple[int, ...]) -> U8:

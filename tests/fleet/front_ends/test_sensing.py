@@ -33,6 +33,7 @@ from tests.fleet.sensing import (
 from tests.outside import outside
 
 MEL, WORDS = 'kind = "mel"', 'kind = "words"'
+PLAIN_PICTURES = 'kind = "model", low_light = false'  # test_low_light.py has the default.
 MOTION = 'kind = "motion", channels = 3, rate_hz = 100, window = 64, step = 64'
 EXTREMES = np.tile(np.array([32767, -32768, -32768], np.int16), 700)
 SOUND = np.concatenate([beep(300), hiss(0.3, 900) + 1500, np.zeros(3000, np.int16), EXTREMES, beep(2100), hiss(1)])
@@ -141,7 +142,7 @@ def test_words_with_the_speech_embedding_depends_on_its_window_alone(tmp_path: P
         (f"{MOTION}, pose = true", None),
         (f"{MOTION}, pose = true, shape = false", None),
         ('kind = "model", rate_hz = 100, step = 64, counts_per_unit = 4000', dense((1, 64, 3))),
-        ('kind = "model"', eye()),
+        (PLAIN_PICTURES, eye()),
     ],
     ids=["shape", "pose", "readings", "pictures"],
 )
@@ -184,7 +185,7 @@ def test_a_label_reaches_the_pictures_that_it_means(labels: str, named: list[int
 @pytest.mark.long
 def test_a_picture_becomes_background_only_after_32_more(tmp_path: Path) -> None:
     """Until then a late label may still name it."""
-    probe = Probe(fleet_of(tmp_path, 'kind = "model"', eye(), "fleet.background=low"))
+    probe = Probe(fleet_of(tmp_path, PLAIN_PICTURES, eye(), "fleet.background=low"))
     ages = []
     for number, picture in enumerate(np.random.default_rng(0).integers(0, 256, (200, 1, 768), np.uint8)):
         probe.feed(picture)

@@ -15,7 +15,6 @@ from PIL import Image
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._image.memory import board_sizes
 from gossamer.fleet._traces.entries import Entry
@@ -93,15 +92,6 @@ def test_signatures_and_verdicts_have_the_same_bits_in_c(shape, low_light, tmp_p
     assert set(verdicts) == {None, Trouble.NEW_LIGHT, Trouble.BLOCKED}
 
 
-def test_the_option_is_hinted_at_and_changes_no_image_unless_it_is_set(tmp_path):
-    images, hints = [], []
-    for option in "", ", check_view = false", ", check_view = true":
-        fleet = fleet_of(tmp_path, f'kind = "model", low_light = true{option}', eye(side=32))
-        images.append(build_fleet_image(fleet, scaling=np.ones((2, fleet.own.front.features), np.float32)))
-        hints.append([mentions(line, "hint", "check_view = true") for line in cautions(fleet, images[-1], 2)])
-    assert hints == [[True], [], []] and images[0] == images[1] != images[2]
-
-
 @pytest.mark.parametrize(
     ("option", "words"),
     [
@@ -121,7 +111,7 @@ def test_a_rectangle_outside_the_picture_and_a_tiny_picture_are_refused(option, 
 @pytest.mark.long
 @pytest.mark.parametrize("tail", [(0, 9000, 0, 2000, 2000), (0, 0, 0, 2000, 0), (4, 0, 0, 0, 0), (2, 0, 0, 0, 0)])
 def test_a_board_refuses_them_too(tail, tmp_path):
-    fleet = fleet_of(tmp_path, 'kind = "model", region = [1, 2, 3, 4.5]', eye())
+    fleet = fleet_of(tmp_path, 'kind = "model", low_light = false, region = [1, 2, 3, 4.5]', eye())
     image = build_fleet_image(fleet, scaling=np.ones((2, 12), np.float32))
     body = image[IMAGE_HEADER_BYTES:].replace(struct.pack("<5f", 0, 100, 200, 300, 450), struct.pack("<5f", *tail))
     changed = image[: IMAGE_HEADER_BYTES - 4] + struct.pack("<I", zlib.crc32(body)) + body
@@ -205,7 +195,7 @@ def test_the_starter_asks_for_lessons_at_night_and_any_board_can_give_them(learn
 def test_imported_frames_stay_whole_and_the_page_shows_the_rectangle(tmp_path, capfd):
     assert main(["new", str(tmp_path / "p"), "--from", "camera"]) == 0
     file = tmp_path / "p/camera.toml"
-    file.write_text(file.read_text().replace("check_view = true }", "check_view = true, region = [70, 20, 24, 48] }"))
+    file.write_text(file.read_text().replace('"edges.tflite" }', '"edges.tflite", region = [70, 20, 24, 48] }'))
     for door, name in ("closed", "nothing"), ("open", "cup"), ("half", "ball"):
         (tmp_path / "photos" / name).mkdir(parents=True)
         for seed in range(6):

@@ -48,14 +48,13 @@ def test_the_starter_has_the_model_and_its_limit_and_no_traces(file: Path) -> No
     assert not [*file.parent.glob("*traces*")]
 
 
-def test_a_file_that_names_no_model_keeps_the_first_and_an_own_file_hides_a_built_in_name(file: Path) -> None:
+def test_the_first_model_can_be_named_and_an_own_file_hides_a_built_in_name(file: Path) -> None:
     first = MODEL.with_name("english_1.tflite").read_bytes()
     assert zlib.crc32(first) == 0xFB9BDBC0, "stored examples depend on it"
     (file.parent / "english_3").write_bytes(first)
     assert load_fleet(file).own.front.file.path.read_bytes() == first
-    file.write_text(file.read_text().replace(', file = "english_3"', ""))
-    assert load_fleet(file).own.front.file.name == "english_1"
-    fleet = load_fleet(file)
+    fleet = load_fleet(file, ["fleet.front.file=english_1"])
+    assert fleet.own.front.file.path.read_bytes() == first
     assert [mentions(line, "hint:", 'file = "english_3"') for line in cautions(fleet, image_of(fleet), 2)] == [True]
     with pytest.raises(ExperimentError, match=r"english_4 does not exist.*english_3"):
         load_fleet(file, ["fleet.front.file=english_4"])

@@ -37,6 +37,7 @@ from tests.outside import outside
 from tests.tflite.single import int8, one_operator, plain
 
 MEL, WORDS, MODEL = 'kind = "mel"', 'kind = "words"', 'kind = "model"'
+PLAIN = f"{MODEL}, low_light = false"  # test_low_light.py has the default.
 MOTION = 'kind = "motion", channels = 3, rate_hz = 100, window = 64, step = 64'
 # Its microphone would drown the trace, if the board heard it.
 NOISY_APP = """
@@ -159,7 +160,7 @@ def test_the_flash_for_a_backbone_depends_on_the_link_of_the_project(tmp_path: P
 def test_ten_classes_of_512_features_leave_room_for_a_backbone(tmp_path: Path) -> None:
     def fleet_with(classes: int, keep: int) -> Fleet:
         names = json.dumps([f"c{number}" for number in range(classes)])
-        return fleet_of(tmp_path, MODEL, dense((1, 8, 8, 1), 512), f"fleet.classes={names}", f"fleet.keep={keep}")
+        return fleet_of(tmp_path, PLAIN, dense((1, 8, 8, 1), 512), f"fleet.classes={names}", f"fleet.keep={keep}")
 
     samples_bytes, weights_bytes = 90 * 512, 4 * 10 * 513
     assert board_sizes(image_of(fleet_with(10, 90)))[0] <= samples_bytes + 2 * weights_bytes + 32_000
@@ -205,7 +206,7 @@ def tried(file: Path, capfd: pytest.CaptureFixture[str], *options: str) -> Any:
 @pytest.mark.parametrize("kind", ["mel", pytest.param("words", marks=pytest.mark.slow), "model"])
 def test_one_board_teaches_another(kind: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """On the emulator `try` also compares every answer's distance and every frame, bit for bit."""
-    file = write_file(tmp_path, f'kind = "{kind}"', {"mel": None, "words": ear(), "model": eye()}[kind])
+    file = write_file(tmp_path, *{"mel": (MEL, None), "words": (WORDS, ear()), "model": (PLAIN, eye())}[kind])
     (write_pictures if kind == "model" else write_sounds)(tmp_path, 10)
     teacher, pupil = tried(file, capfd, "--on", "emu" if has_emulator() else "here")
     assert (teacher["told"], pupil["told"]) == (4, 0)
@@ -269,7 +270,7 @@ def feeder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.realtime
 def test_an_application_feeds_its_board_under_esp_idf(feeder: Path, tmp_path: Path) -> None:
     network = ["model.kind=network", "model.layers=[96, 2]"]
-    sound, pictures = load_fleet(write_file(tmp_path / "a", MEL), network), fleet_of(tmp_path / "b", MODEL, eye())
+    sound, pictures = load_fleet(write_file(tmp_path / "a", MEL), network), fleet_of(tmp_path / "b", PLAIN, eye())
     cases = [  # 4 is GOSSAMER_BAD_INPUT, 5 GOSSAMER_NO_USE; 16,000 samples have 10 windows
         (sound, {}, "sound 0, picture 4, half 4, forget 5, normal 5, windows 10, input 0."),
         (pictures, {}, "sound 4, picture 0, half 4, forget 0, normal 5, windows 1, input 72."),

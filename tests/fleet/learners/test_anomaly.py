@@ -34,6 +34,7 @@ FLEET = f"""
 name = "machine"
 [fleet]
 learn_normal_s = 20
+hold_s = 0
 front = {{ kind = "raw", channels = {CHANNELS}, rate_hz = {RATE_HZ}, window = 1, step = 1 }}
 scaling = "traces"
 """

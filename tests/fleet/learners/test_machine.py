@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
 from gossamer.fleet._protocol.journal import SAMPLE
@@ -33,7 +32,6 @@ from tests.fleet.broker.test_owner import built_in, carry
 from tests.fleet.learners.test_anomaly import windows
 from tests.fleet.sensors import APP, open_air, write_files
 from tests.fleet.trial.test_commands import needs_emulator
-from tests.messages import mentions
 from tests.outside import outside
 
 CHANNELS, LEARNED = 48, 30
@@ -99,14 +97,12 @@ def test_drift_that_cannot_be_followed_is_refused(options: list[str], name: str,
         load_fleet(write_files(tmp_path, {}, LEVELS), options)
 
 
-def test_an_older_file_gets_a_hint_and_keeps_its_samples_with_the_new_options(tmp_path: Path) -> None:
+def test_a_hold_time_and_drift_keep_the_samples(tmp_path: Path) -> None:
     file, scaling = write_files(tmp_path, {}, LEVELS), np.ones((2, CHANNELS), np.float32)
-    old, new, chosen = (load_fleet(file, options) for options in ([], FOLLOWS, ["fleet.hold_s=0"]))
+    old, new = (load_fleet(file, options) for options in (["fleet.hold_s=0"], FOLLOWS))
     plain, follows = (build_fleet_image(fleet, scaling=scaling) for fleet in (old, new))
     assert follows.endswith(b"GDRF\x0c\0\0\0\x32\0\0\0") and b"GDRF" not in plain
     assert fleet_words(plain) == fleet_words(follows)
-    (hint,) = cautions(old, plain, 1)
-    assert mentions(hint, "hold_s", "15") and not [*cautions(new, follows, 1), *cautions(chosen, plain, 1)]
 
 
 @pytest.mark.long

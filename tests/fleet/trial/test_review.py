@@ -190,7 +190,7 @@ def test_a_machine_has_a_clip_of_each_missed_fault_and_false_alarm(tmp_path: Pat
     review = read_review(tmp_path)
     assert [value for _, value, _ in review.headlines[:2]] == ["1 of 2", "60.0"] and review.teach_next == "normal"
     found = {group.kind: [clip.at_ms for clip in group.clips] for group in review.groups}
-    assert found == {"miss": [80_100], "false alarm": [39_000], "lesson": [0]}
+    assert found == {"miss": [80_100], "false alarm": [24_000], "lesson": [0]}  # The alarm at 40 s was held for 15 s.
 
 
 def test_a_meter_has_a_clip_of_each_wrong_notice_and_its_advice_follows_them(tmp_path: Path) -> None:

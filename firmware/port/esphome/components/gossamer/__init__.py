@@ -31,8 +31,9 @@ from ..gossamer_base._bundle import Bundle, backbone_to_code, check_fit, read_bu
 from ..gossamer_base._chips import warn_of_slow_chip
 from ..gossamer_base._inputs import CONF_CAMERA, CONF_RANGE
 from ..gossamer_base._sources import FIRMWARE, add_sources, fleet_sources
-from . import _actions, _camera, _commands, _image, _machine, _plan
+from . import _actions, _camera, _commands, _defaults, _image, _losses, _machine, _plan
 from ._actions import BOARD_NUMBER, CONF_BOARD, CONF_CLASS, Fleet, class_name, namespace
+from ._builds import Build
 from ._machine import CONF_ACCELEROMETER
 
 AUTO_LOAD = ["gossamer_base", "sensor", "text_sensor", "button", "event"]
@@ -81,6 +82,7 @@ class _Plan:
     ranges: list[Any]
     intervals_ms: list[int]
     halves: bool
+    build: Build
 
 
 # --- validation of the block by itself --------------------------------------------------------------------------------
@@ -137,7 +139,7 @@ def _add_lesson_entities(config: ConfigType) -> ConfigType:
 
 
 def _check_options(config: ConfigType) -> ConfigType:
-    if CONF_CAMERA in config and CONF_BACKBONE not in config:
+    if CONF_CAMERA in config and config.get(CONF_BACKBONE, _defaults.NO_BACKBONE) == _defaults.NO_BACKBONE:
         raise cv.Invalid("A camera needs a `backbone`; make one with `gossamer fleet backbone pictures -o FILE.zip`")
     _camera.check_options(config)
     if (CONF_SENSORS in config or CONF_ACCELEROMETER in config) and CONF_BACKBONE in config:
@@ -168,6 +170,7 @@ CONFIG_SCHEMA = cv.All(
         _inputs.INPUT_SCHEMA,
         _commands.SCHEMA,
         _machine.SCHEMA,
+        _losses.SCHEMA,
         {
             cv.GenerateID(): cv.declare_id(Fleet),
             cv.GenerateID(_CONF_IMAGE_ID): cv.declare_id(cg.uint32),
@@ -287,12 +290,14 @@ def _keep(config: ConfigType, features: int, classes: int) -> int:
 
 def _camera_front(config: ConfigType, bundle: Bundle) -> _image.Front:
     try:
-        return _camera.front(config, bundle, CONF_CLASSES in config)
+        return _camera.front(config, bundle)
     except ValueError as error:
         raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
 
 
-def _read_backbone(name: str) -> Bundle:
+def _read_backbone(name: str) -> Bundle | None:
+    if name == _defaults.NO_BACKBONE:
+        return None
     return read_bundle(name, Path(__file__).with_name(f"{name}.zip") if name in _plan.SPEECH_MODELS else None)
 
 
@@ -317,12 +322,24 @@ def _with_words(fleet: _image.Fleet, config: ConfigType, bundle: Bundle | None) 
     return fleet
 
 
-def _final_validate(config: ConfigType) -> None:
+def _former_fleet(written: ConfigType, fleet: _image.Fleet, bundle: Bundle | None) -> _image.Fleet:
+    """Return a block's fleet as it was with the former defaults, as far as its examples depend on them."""
+    config, front = _defaults.completed(written, is_former=True), fleet.front
+    if bundle and CONF_CAMERA in config:
+        front = _camera_front(config, bundle)
+    elif config.get(CONF_BACKBONE) == _defaults.NO_BACKBONE:
+        front = _plan.sound_front(None)
+    hold_ms = fleet.hold_ms if CONF_HOLD in written else 0
+    return replace(fleet, front=front, hold_ms=hold_ms, keep=_keep(config, len(front.mean), len(fleet.classes)))
+
+
+def _final_validate(written: ConfigType) -> None:
+    config = _defaults.completed(written)
     _actions.check_labels(config.get(CONF_CLASSES, _NORMAL_CLASSES[:1]))
     _actions.check_listening(config)
     warn_of_slow_chip(config)
     with cv.prepend_path(CONF_BACKBONE):
-        bundle = _read_backbone(config[CONF_BACKBONE]) if CONF_BACKBONE in config else None
+        bundle = _read_backbone(config.get(CONF_BACKBONE, _defaults.NO_BACKBONE))
     ranges, intervals, halves = [], [], False
     if CONF_LEVELS in config:
         ranges = [_plan.levels_range(*ends) for ends in _ranges(config)]
@@ -348,6 +365,9 @@ def _final_validate(config: ConfigType) -> None:
             raise cv.Invalid(str(error), [CONF_BACKBONE]) from None
     else:
         assert bundle
+        if _camera.CONF_CHECK_VIEW not in written and not _plan.can_check_view(bundle):
+            written = {**written, _camera.CONF_CHECK_VIEW: False}
+            config = _defaults.completed(written)
         front = _camera_front(config, bundle)
     classes = config.get(CONF_CLASSES, _machine.CLASSES if CONF_ACCELEROMETER in config else _NORMAL_CLASSES)
     keep = _keep(config, len(front.mean), len(classes))
@@ -358,8 +378,6 @@ def _final_validate(config: ConfigType) -> None:
         fleet = replace(fleet, sensitivity_percent=round(100 * config.get(_machine.CONF_SENSITIVITY, 1)))
         if front.kind == "motion" and any(_unit(entry) in _MOTION_UNITS for entry in config[CONF_SENSORS]):
             _LOGGER.info(_machine.HINT)
-        if CONF_HOLD not in config:
-            _LOGGER.info("Every brief anomaly raises an alarm; add `hold: 15s` to report only those that last")
     else:
         has_words = CONF_MICROPHONE in config
         unknown_below = config.get(CONF_UNKNOWN_BELOW, _words_limit(bundle) if has_words else 0.0)
@@ -375,7 +393,9 @@ def _final_validate(config: ConfigType) -> None:
     _, rivals, wake_words = fleet.command_rules
     heap_bytes = _plan.heap_bytes(front, len(classes), keep, len(fleet.wordings) + len(rivals) + len(wake_words))
     check_fit(bundle, heap_bytes, sum(_partitions(config).values()))
-    _inputs.plans()[str(config[CONF_ID])] = _Plan(fleet, bundle, _transport(config), ranges, intervals, halves)
+    transport = _transport(config)
+    build = _losses.check(config, fleet, _defaults.former_texts(written), lambda: _former_fleet(written, fleet, bundle))
+    _inputs.plans()[str(config[CONF_ID])] = _Plan(fleet, bundle, transport, ranges, intervals, halves, build)
 
 
 FINAL_VALIDATE_SCHEMA = _final_validate
@@ -405,7 +425,7 @@ def _add_firmware(config: ConfigType) -> None:
 
 
 def _write_fleet_folder(plan: _Plan) -> None:
-    folder = CORE.relative_build_path("gossamer-fleet")
+    folder = CORE.relative_build_path(_losses.FLEET_FOLDER)
     folder.mkdir(parents=True, exist_ok=True)
     files = plan.fleet.folder()
     if plan.bundle:
@@ -450,6 +470,7 @@ def _default_last_ms(front: _image.Front) -> int:
 async def to_code(config: ConfigType) -> None:
     """Generate the board and its entities."""
     plan: _Plan = _inputs.plans()[str(config[CONF_ID])]
+    _losses.record(plan.build)
     _add_firmware(config)
     _write_fleet_folder(plan)
     image = plan.fleet.image()
@@ -458,6 +479,7 @@ async def to_code(config: ConfigType) -> None:
     key = cg.static_const_array(config[_CONF_KEY_ID], cg.ArrayInitializer(*_key_bytes(config[CONF_KEY])))
     fleet = cg.new_Pvariable(config[CONF_ID], stored, len(image), key, await _input_to_code(config, plan))
     await cg.register_component(fleet, config)
+    _losses.to_code(config, fleet, plan.build, _defaults.former_texts(config))
     for name in plan.fleet.classes:
         cg.add(fleet.add_class(name))
     for ends in plan.ranges:

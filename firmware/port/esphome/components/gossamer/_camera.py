@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from typing import Any, Final
 
 import esphome.config_validation as cv
@@ -12,7 +11,6 @@ from ..gossamer_base import _inputs
 from ..gossamer_base._bundle import Bundle
 from . import _image, _plan
 
-_LOGGER: Final = logging.getLogger(__package__)
 CONF_LOW_LIGHT = "low_light"
 CONF_CHECK_VIEW = "check_view"
 CONF_REGION = "region"
@@ -37,26 +35,16 @@ SCHEMA: Final = {
 
 
 def check_options(config: ConfigType) -> None:
-    """Raise cv.Invalid for an option of a camera without one."""
+    """Raise cv.Invalid for an option of a camera without one, or where it has no effect."""
     for name in CONF_LOW_LIGHT, CONF_CHECK_VIEW, CONF_REGION:
         if name in config and _inputs.CONF_CAMERA not in config:
             raise cv.Invalid("This applies only to a camera; remove it", [name])
-
-
-def front(config: ConfigType, bundle: Bundle, has_classes: bool) -> _image.Front:
-    """Return the front end, and log at most one hint. Raises cv.Invalid, and ValueError for the backbone."""
-    _inputs.check_camera(config, bundle)
-    if config.get(CONF_CHECK_VIEW) and not has_classes:
+    if config.get(CONF_CHECK_VIEW) and "classes" not in config:
         raise cv.Invalid("This has no effect with learn_normal; remove it", [CONF_CHECK_VIEW])
-    if CONF_LOW_LIGHT not in config:
-        _LOGGER.info(
-            "Add `low_light: true`, so that lessons also hold in dim light and a black picture is unknown; "
-            "the board must then be taught again, and `low_light: false` hides this hint"
-        )
-    elif CONF_CHECK_VIEW not in config and has_classes:
-        _LOGGER.info(
-            "Add `check_view: true`, so that untaught light and a blocked view are unknown; "
-            "the board must then be taught again, and `check_view: false` hides this hint"
-        )
-    plain = _plan.picture_front(bundle, config.get(CONF_LOW_LIGHT, False))
+
+
+def front(config: ConfigType, bundle: Bundle) -> _image.Front:
+    """Return the front end of a block that has its defaults. Raises cv.Invalid, and ValueError for the backbone."""
+    _inputs.check_camera(config, bundle)
+    plain = _plan.picture_front(bundle, config[CONF_LOW_LIGHT])
     return _plan.with_view(plain, bundle, config.get(CONF_CHECK_VIEW, False), config.get(CONF_REGION, []))

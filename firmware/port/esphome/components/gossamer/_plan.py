@@ -132,17 +132,23 @@ def picture_front(bundle: Bundle, low_light: bool = False) -> Front:
     if not low_light:
         return front
     if bundle.scaling is None:
-        fix = "export it again with this version of Gossamer, on a machine with a C compiler"
+        fix = "export it again with this version of Gossamer, on a machine with a C compiler, or set low_light to false"
         raise ValueError(f"{bundle.name} lacks the scaling of its features, which low_light needs; {fix}")
     mean, gain = bundle.scaling
     return replace(front, mean=mean, gain=gain, tables=[bundle.shape[1:]], options=front.options | {"low_light": True})
+
+
+def can_check_view(bundle: Bundle) -> bool:
+    """Tell whether a model's pictures are large enough for a signature."""
+    return bool(min(bundle.shape[1:3], default=0) >= constants.SIGNATURE_SIDE_MIN)
 
 
 def with_view(front: Front, bundle: Bundle, check_view: bool, region: Sequence[float]) -> Front:
     """Add these options to the front end of pictures. Raises ValueError if its pictures are too small to be checked."""
     if not check_view and not region:
         return front
-    if check_view and min(bundle.shape[1:3]) < (least := constants.SIGNATURE_SIDE_MIN):
+    if check_view and not can_check_view(bundle):
+        least = constants.SIGNATURE_SIDE_MIN
         raise ValueError(f"{bundle.name} reads pictures with a side below {least} pixels; set check_view to false")
     flags = constants.PictureOption.LOW_LIGHT if front.has_low_light else 0
     options = dict(front.options)

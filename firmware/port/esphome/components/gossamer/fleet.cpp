@@ -105,6 +105,19 @@ void Fleet::set_board(uint16_t board)
     has_board_ = true;
 }
 
+void Fleet::set_meaning(uint32_t meaning, const char *keeping_advice)
+{
+    config_.meaning = meaning;
+    config_.keeping_advice = keeping_advice;
+}
+
+void Fleet::add_droppable(uint32_t meaning)
+{
+    droppable_.push_back(meaning);
+    config_.droppable = droppable_.data();
+    config_.droppable_count = droppable_.size();
+}
+
 void Fleet::set_backbone(const gs_backbone_t *backbone)
 {
     config_.backbone = backbone;
@@ -217,7 +230,10 @@ void Fleet::on_values(const float *values)
         readings[i] = static_cast<int16_t>(lroundf(std::clamp<float>(counts, INT16_MIN, INT16_MAX)));
         if (std::abs(counts) > RANGE_COUNTS / 2 + 1 && !std::exchange(has_clamped_, true)) {
             to_loop_.add([i, value = values[i]] {
-                ESP_LOGW(TAG, "Entry %zu of `sensors` reads %g, outside its `range`; widen that", i + 1, value);
+                ESP_LOGW(TAG,
+                         "Entry %zu of `sensors` reads %g, outside its `range`; if that is common, widen it, which "
+                         "drops all examples",
+                         i + 1, value);
             });
         }
     }

@@ -32,6 +32,8 @@ class Fleet : public Component, gossamer_base::Sink
     void set_press_first();
     void set_event(event::Event *event);
     void set_board(uint16_t board);
+    void set_meaning(uint32_t meaning, const char *keeping_advice);
+    void add_droppable(uint32_t meaning);
     void set_backbone(const gs_backbone_t *backbone);
     void set_transport(Transport *transport);
     void enable_journal();
@@ -130,6 +132,7 @@ class Fleet : public Component, gossamer_base::Sink
     std::vector<Range> ranges_;
     bool has_nonce_{false};
     bool has_board_{false};
+    std::vector<uint32_t> droppable_;
     bool has_events_{false};
     bool holds_{false};
     bool presses_first_{false};

@@ -1,10 +1,14 @@
 #include "gs_esphome.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "gs_bytes.h"
 #include "gs_psa.h"
 #include "gs_region.h"
+#include "gs_taught.h"
 #include "services/gs_services.h"
 
 #ifdef ESP_PLATFORM
@@ -12,6 +16,8 @@
 #endif
 
 #define ALIGNMENT 16u
+#define NO_RAM "there is not enough free RAM; lower `keep`, or add `psram:`"
+#define REFUSAL_BYTES 320u
 
 _Static_assert(sizeof((gs_esphome_config_t *)0)->nonce == GS_NONCE_BYTES, "the nonce of gs_fleet_port_t");
 
@@ -56,6 +62,31 @@ static bool open_journal(void)
     gs_flash_driver_t region;
     return gs_region_open(given.files, GS_REGION_JOURNAL, &region) &&
            gs_log_mount(&journal, &region, &owner, NULL) == GS_OK;
+}
+
+/* Return NULL, or why starting would drop examples whose loss the owner has not accepted. */
+static const char *check_examples(const gs_flash_driver_t *samples)
+{
+    uint8_t *room = malloc(GS_FLASH_SECTOR_BYTES);
+    if (!room) {
+        return NO_RAM;
+    }
+    const gs_taught_t taught = gs_taught_read(samples, room);
+    bool may_start = !taught.has_examples || !taught.has_meaning || taught.meaning == given.meaning;
+    for (size_t i = 0; i < given.droppable_count; ++i) {
+        may_start |= given.droppable[i] == taught.meaning;
+    }
+    if (may_start) {
+        free(room);
+        return NULL;
+    }
+    char *refusal = (char *)room; /* ESPHome shows it for as long as the board is on. */
+    snprintf(
+        refusal, REFUSAL_BYTES,
+        "the stored examples are for another input, range or backbone; %srestore the earlier `gossamer:` block; to "
+        "drop them, write `accept_loss: loss-%08" PRIx32 "`",
+        given.keeping_advice, taught.meaning ^ given.meaning);
+    return refusal;
 }
 
 #ifdef ESP_PLATFORM
@@ -103,6 +134,10 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
     if (!gs_region_open(given.files, GS_REGION_SAMPLES, &port.samples) || (given.has_journal && !open_journal())) {
         return GS_REGION_MISSING;
     }
+    const char *refusal = check_examples(&port.samples);
+    if (refusal) {
+        return refusal;
+    }
     const size_t bytes = gs_fleet_list_parts(GS_COORDINATOR, given.image, given.image_len, &bad_word, &parts);
     if (!bytes) {
         return gs_err_text(GS_ERR_CONFIG);
@@ -111,7 +146,7 @@ const char *gs_esphome_open(const gs_esphome_config_t *config)
     if (memory) {
         memory += -(uintptr_t)memory % ALIGNMENT;
     } else if (!allocate_parts(&parts)) {
-        return "there is not enough free RAM; lower `keep`, or add `psram:`";
+        return NO_RAM;
     }
     const gs_err_t err = gs_fleet_init(&fleet, given.id, given.key, &port, given.image, given.image_len, memory, bytes);
     return err ? gs_err_text(err) : NULL;

@@ -25,6 +25,11 @@ typedef struct {
     const gs_backbone_t *backbone; /* NULL: the front end has none */
     const char *files;             /* without ESP-IDF: the path, less its suffix, of the files that stand for flash */
     bool has_journal;
+    uint32_t meaning; /* of the image's examples, as in gs_taught.h */
+    const uint32_t
+        *droppable; /* The board does not start on examples with another meaning, unless that is listed here. */
+    size_t droppable_count;
+    const char *keeping_advice; /* what else may keep such examples; it may be empty */
 } gs_esphome_config_t;
 
 typedef struct {
