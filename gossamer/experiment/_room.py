@@ -157,5 +157,6 @@ _BROKER_FLASH_BYTES: Final = 125_000  # that MQTT, TLS and their network stack t
 
 def backbone_room_bytes(learner: Learner, *, at_broker: bool, has_camera: bool) -> int:
     """Return the flash that a starter's program with a learner leaves for a backbone's constants on any board."""
-    room_bytes = _ROOM_AT_BROKER_BYTES[learner] - (_CAMERA_FLASH_BYTES if has_camera else 0)
+    least_bytes = min(_ROOM_AT_BROKER_BYTES.values())  # A new learner counts as the largest until it is measured.
+    room_bytes = _ROOM_AT_BROKER_BYTES.get(learner, least_bytes) - (_CAMERA_FLASH_BYTES if has_camera else 0)
     return room_bytes if at_broker else room_bytes + _BROKER_FLASH_BYTES
