@@ -109,7 +109,7 @@ def test_no_secret_enters_the_store_and_the_public_key_checks_a_ticket(
     assert "/owner.key" in (out / ".gitignore").read_text() and (out / "owner.key").stat().st_mode & 0o077 == 0
     update(out, capfd, "--cable", "--node", "1", "--tolerance", "7")
     half, image = (out / "release.bin").read_bytes(), (out / "experiment.bin").read_bytes()
-    head = b"GREL\1\1\7\0" + struct.pack("<IHHII", 2, 1, 0, 0, len(image)) + hashlib.sha256(image).digest()
+    head = b"GREL\2\1\7\0" + struct.pack("<IHHII", 2, 1, 0, 0, len(image)) + hashlib.sha256(image).digest()
     assert half.startswith(head) and half[4096:].startswith(image) and identity[44:52] == b"GOWN\2\0\0\0"
     public = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), identity[56:121])
     signature = encode_dss_signature(int.from_bytes(half[92:124]), int.from_bytes(half[124:156]))
