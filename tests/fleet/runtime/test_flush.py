@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import itertools
+import struct
+import zlib
 from collections import Counter
 
 import pytest
@@ -13,7 +15,7 @@ from tests.fleet.sharing import SECTOR_BYTES, House
 OK, BUSY, REFUSED = 0, 1, 6  # of gossamer_err_t
 FOR_GOOD = 10**9  # failures
 SECTORS = 4
-TALLY, OUTLINE, EXPOSURE = 34, 37, 41  # kinds of records
+REMOVAL, LESSON, TALLY, OUTLINE, EXPOSURE = 17, 20, 34, 37, 41  # kinds of records
 HOUR_MS = 3_600_000
 
 
@@ -248,3 +250,25 @@ def test_a_repair_stores_each_record_of_bursts_once(house):
     kinds = Counter(record.kind for record in records)
     assert (kinds[TALLY], kinds[OUTLINE], kinds[EXPOSURE]) == (3, 2, 1)
     assert len({record[1:] for record in records}) == len(records)
+
+
+@pytest.mark.parametrize("learner", ["examples"])
+def test_a_repair_stores_each_record_of_the_ledger_once(house):
+    house.on(0, 1, 2)
+    for board in 0, 1, 2:  # Each source gets a gap at its end.
+        for label in 0, 1:
+            teach(house, label, board)
+        house.run(2000)
+        house.say("undo", board)
+    house.run(5000)
+    fail(house, 1, FOR_GOOD)
+    later = [teach(house, label) for label in (2, 3)]
+    heal(house)
+    house.run(5000)
+    assert flush(house) == OK
+    house.say("check", 0)
+    records = house.records(0)
+    assert len({record[1:] for record in records}) == len(records)
+    assert sum(record.kind == REMOVAL for record in records) == 3
+    listed = sorted(record.data for record in records if record.kind == LESSON)
+    assert listed[1:] == [struct.pack("<3I", 3 + at, 1, zlib.crc32(features)) for at, (_, features) in enumerate(later)]
