@@ -194,11 +194,14 @@ def test_no_nonce_repeats_after_a_restart_a_resumed_run_or_a_restored_backup(tmp
 
 @pytest.mark.long
 @needs_mosquitto
-def test_a_start_that_fails_for_a_different_key_says_so(tmp_path):
-    job = small_job(tmp_path)
+@pytest.mark.parametrize(
+    ("key", "words"), [(OTHER_KEY, "the messages of the gateway"), (KEY, "no HELLO")], ids=["other", "same"]
+)
+def test_a_failed_start_names_a_different_key_only_if_there_is_one(key, words, tmp_path):
+    job = small_job(tmp_path, emu={"on_loss": "stop"})
     with mosquitto(tmp_path, "allow_anonymous true") as address:
         route = job.experiment.emu.model_copy(update={"backend": "remote", "broker": str(address), "run": "r"})
-        with open_gateway(address, "r", OTHER_KEY, None, lambda: None, 4, 1024) as gateway:
+        with open_gateway(address, "r", key, None, lambda: None, 4, 1024) as gateway:
 
             class Place(RemotePlace):
                 def start_all(self):
@@ -207,7 +210,7 @@ def test_a_start_that_fails_for_a_different_key_says_so(tmp_path):
 
             with pytest.raises(RunError) as caught, Place(job, tmp_path, route, KEY, Patience(3)) as place:
                 place.start(0)
-    assert mentions(str(caught.value), "the gateway", "same run key")
+    assert caught.value.what.startswith(words)
 
 
 @pytest.mark.long
