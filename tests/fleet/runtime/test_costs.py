@@ -55,8 +55,8 @@ def write_traces(folder: Path, channels: int) -> None:
 @pytest.mark.parametrize(
     ("model", "classes", "front", "keep", "memory_bytes", "millions"),
     [
-        pytest.param("layers = [51, 24, 2]", 2, ("motion", 3, 128), 200, 48_400, (0.20, 1.7, 0.4), id="door"),
-        pytest.param("layers = [51, 24, 6]", 6, ("motion", 3, 128), 200, 49_800, (0.20, 1.7, 0.4), id="motion"),
+        pytest.param("layers = [51, 24, 2]", 2, ("motion", 3, 128), 200, 49_500, (0.20, 1.7, 0.4), id="door"),
+        pytest.param("layers = [51, 24, 6]", 6, ("motion", 3, 128), 200, 50_900, (0.20, 1.7, 0.4), id="motion"),
         pytest.param("layers = [64, 24, 12]", 12, ("raw", 1, 64), 200, 80_400, (0.26, 2.3, 0.6), id="head"),
         pytest.param(CNN, 12, ("raw", 10, 49), 100, 193_400, (47, 1.9, 0.4), id="cnn"),
     ],

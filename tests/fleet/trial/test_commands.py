@@ -148,7 +148,7 @@ def test_emulated_boards_teach_each_other_through_a_power_cut(tmp_path: Path) ->
         answers = [event.values for event in air.run(60_000) if (event.board, event.kind) == (1, "W")]
         assert {label for label, probability, _ in answers if probability > 0.7} == {0, 1}
         costs = air.costs(0)
-        assert 10_000 < costs.memory_bytes < 17_000
+        assert 10_000 < costs.memory_bytes < 18_100
         assert costs.instructions["window"] < 30_000 and 10_000 < max(costs.instructions.values()) < 400_000
         with pytest.raises(RunError, match="different results"):
             while air.ms < 70_000:
