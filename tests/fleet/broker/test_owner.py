@@ -22,6 +22,7 @@ from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.image import data_key
 from gossamer.fleet._protocol.owner import Owner
+from gossamer.fleet._protocol.sealing import unseal
 from gossamer.fleet._replay.fetch import Fetcher, write_fetched
 from gossamer.fleet._replay.recall import recall
 from gossamer.fleet._replay.replay import replay
@@ -31,6 +32,7 @@ from gossamer.report import body
 from gossamer.spec.constants import Ask, Note, OwnerType
 from gossamer.spec.messages import Metrics
 from gossamer.spec.nn import Network
+from gossamer.spec.wire import parse_frame
 from tests.fleet.sensors import KEY, notes_of, open_air, write_fleet
 from tests.messages import mentions
 
@@ -68,7 +70,11 @@ def test_what_is_fetched_is_quantized_as_with_the_samples(
         built, key = built_in(tmp_path)
         list(air.run(100_000))
         fetcher = Fetcher(key, {1})
-        carry(air, fetcher, 122_000, lambda frame: frame[1] == OwnerType.TELL and frame[23] == Note.LABELS)
+
+        def has_labels(frame: bytes) -> bool:
+            return frame[1] == OwnerType.TELL and unseal(parse_frame(frame, key), key)[1] == Note.LABELS
+
+        carry(air, fetcher, 122_000, has_labels)
         assert fetcher.there and not fetcher.answers
         carry(air, fetcher, 127_000)
     recalled = vars(recall(built)[1]) | {"features": b""}  # A board does not send its samples.

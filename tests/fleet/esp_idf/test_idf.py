@@ -93,18 +93,16 @@ class Home:
     def __init__(self, folder: Path, changes: dict[str, str], stack: ExitStack, has_bursts: bool = False) -> None:
         self.built = folder / "out"
         sets = ["--set=fleet.round_every_s=1", "--set=fleet.journal=broker", "--set=fleet.home=teach"]
-        cipher = []
         count = 3 if has_bursts else 2  # Two teachers would address each other.
         if has_bursts:
             sets = ["--set=model.bursts=true", "--set=model.burst_rounds=4"]
-            cipher = ["-DGS_HAS_PSA", "-lmbedcrypto"]
         assert (
             main(["fleet", "build", str(write_fleet(folder / "fleet", 20, (), count)), "-o", str(self.built), *sets])
             == 0
         )
         image, key = (self.built / "experiment.bin").read_bytes(), bytes.fromhex((self.built / "fleet.key").read_text())
         self.data_key = data_key(image, key)
-        program = build(folder, changes, Path(__file__).parents[1] / "features.c", *cipher)
+        program = build(folder, changes, Path(__file__).parents[1] / "features.c", "-DGS_HAS_PSA", "-lmbedcrypto")
         self.boards = [Board(folder, program, number, image, key, table_of(4)) for number in range(count)]
         for board in self.boards:
             stack.callback(board.cut)

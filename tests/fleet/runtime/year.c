@@ -58,6 +58,17 @@ static uint32_t on_now_ms(void *ctx)
     return (uint32_t)now_ms;
 }
 
+/* The cipher copies, and leaves a tag of zeros. */
+static bool on_aead(void *ctx, const gs_aead_t *job)
+{
+    (void)ctx;
+    memcpy(job->out, job->in, job->len);
+    if (!job->opens) {
+        memset(job->out + job->len, 0, GS_AEAD_TAG_BYTES);
+    }
+    return true;
+}
+
 static bool is_full(const board_t *board)
 {
 return board == boards && now_ms / DAY_MS == FULL_DAY;
@@ -142,6 +153,7 @@ static void switch_on(uint32_t number)
     gs_fleet_port_t port = {.ctx = board,
                             .now_ms = on_now_ms,
                             .send = on_send,
+                            .aead = on_aead,
                             .on_round = on_round,
                             .samples = region(board->flash[0]),
                             .checkpoints = region(board->flash[1])};

@@ -13,6 +13,7 @@ import pytest
 
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.image import data_key
+from gossamer.fleet._protocol.sealing import seal, unseal
 from gossamer.fleet._replay.replay import replay
 from gossamer.fleet._replay.run_folder import links_of
 from gossamer.fleet._twin.boards import Air, Event
@@ -152,7 +153,8 @@ def test_a_neighbour_whose_last_weight_is_nonsense_is_told_and_ignored(
         while air.ms < 130_000:
             for at, data in enumerate(air.boards[1].coming):
                 if (frame := parse_frame(data, key)).type == MessageType.SEGMENT:
-                    spoiled = bytes(frame.payload[:-4]) + np.array(last, "<f4").tobytes()
+                    spoiled = unseal(frame, key)[:-4] + np.array(last, "<f4").tobytes()
+                    spoiled = seal(frame.type, frame.src, frame.dst, spoiled, key)
                     air.boards[1].coming[at] = pack_frame(replace(frame, payload=spoiled), key)
             events += air.run(air.ms + 250)
     assert {event.board for event in events if "a neighbour's messages are invalid" in str(event.values)} == {1}
@@ -196,7 +198,7 @@ def test_plateau_halves_the_rate_when_patience_ends(file: Path, tmp_path: Path) 
 
 
 def test_boards_go_on_from_the_flash_of_an_earlier_version(tmp_path: Path) -> None:
-    """Their messages from there on are those of that version, to the bit, and their journals go on, too."""
+    """Once decrypted, their messages are those of that version, to the bit, and their journals go on, too."""
     subprocess.run(["tar", "-xf", Path(__file__).parents[2] / "stored/fleet-flash.tar.gz", "-C", tmp_path], check=True)
     stored = FleetFolder.read(tmp_path / "flash")
     program, _, key, traces, _ = parts_of(write_fleet(tmp_path / "fleet", 100, (0, 1)), tmp_path / "new")
@@ -204,7 +206,10 @@ def test_boards_go_on_from_the_flash_of_an_earlier_version(tmp_path: Path) -> No
 
     def note(frame: bytes) -> list[bytes]:
         if frame[1] == MessageType.SEGMENT:
-            sent[frame[4]] = zlib.crc32(frame, sent[frame[4]])
+            tag_key = data_key(stored.image, key)
+            parsed = parse_frame(frame, tag_key)
+            plain = pack_frame(replace(parsed, payload=unseal(parsed, tag_key)), tag_key)
+            sent[frame[4]] = zlib.crc32(plain, sent[frame[4]])
         return [frame]
 
     with Air(program, stored.image, key, traces, tmp_path / "flash") as air:
