@@ -54,6 +54,7 @@ RELEASED = (
     "88474c75",
     "f2b947bd",
     "af9c5afd",
+    "52dd2dfe",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
