@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import hmac
 import random
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
 
+from gossamer.fleet._image.image import data_key
+from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from tests.builds import both_builds
 from tests.fleet.runtime.test_gossip import FLOORS
-from tests.fleet.sharing import House, random_reach
+from tests.fleet.sharing import ENVELOPE_BYTES, House, random_reach
 from tests.messages import mentions
 
 pytestmark = both_builds
@@ -250,3 +253,28 @@ def test_a_board_with_too_many_bridges_leaves_one_to_others(house: House, rooms:
     teach(house, 0, CLASSES)
     house.run(MINUTE_MS)
     all_know_everything(house, range(7))
+
+
+def test_distances_of_later_classes_arrive_and_those_beyond_the_last_are_refused(house: House, tmp_path: Path) -> None:
+    """TEACHERS has 24 classes at most, so class 27 comes in a second message."""
+
+    def second_message(sender: int) -> bytes:
+        frames = (bytes.fromhex(line.split()[1]) for line in house.logs[1 - sender] if line.startswith("frame "))
+        return [frame for frame in frames if frame[first_class_at] == 24][-1]
+
+    def distances(sender: int) -> list[int]:
+        return list(second_message(sender)[first_class_at + 1 :][:6])
+
+    first_class_at = HEADER_BYTES + ENVELOPE_BYTES + 1
+    house.build(DEFAULT_PERIOD, f"fleet.classes={[f'c{label}' for label in range(30)]}", "model.layers=[12, 30]")
+    house.say("tap", int(MessageType.TEACHERS))
+    house.on(0, 1)
+    teach(house, 0, [27])
+    house.run(MINUTE_MS)
+    assert distances(0) == [255, 255, 255, 0, 255, 255] and distances(1) == [255, 255, 255, 1, 255, 255]
+    shifted = bytearray(second_message(0)[:-TAG_BYTES])
+    shifted[first_class_at] = 25
+    key = data_key((tmp_path / "image").read_bytes(), b"\1".ljust(32, b"\0"))
+    house.say("deliver", 1, (shifted + hmac.digest(key, shifted, "sha256")[:TAG_BYTES]).hex())
+    house.run(10_000)
+    assert distances(1) == [255, 255, 255, 1, 255, 255]
