@@ -317,7 +317,7 @@ def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> t
         changes.costs.append(Cost(Harm.PROGRAM, "the backbone is part of the program: build and flash that too"))
     if changes.costs and not replace:
         lines = ["holds another image, which boards may be running. With the new one:", *changes.lines()]
-        hint = "Nothing was written. Add --replace to go ahead, or choose another --out for a separate fleet."
+        hint = "Nothing was written. Add --replace to go ahead, or build a separate fleet in another folder."
         raise RunError("\n".join([*lines, hint]), str(before.path))
     return ["the image is new:", *changes.lines()], any(cost.harm is Harm.PROGRAM for cost in changes.costs)
 

@@ -29,11 +29,22 @@ def default_folder(file: Path) -> Path:
         what = f"has a fleet in {found}, but this command would write {beside}, with another key"
         fix = f"add {quoted('--out', found)} for that fleet, or {quoted('--out', beside)} for a separate one"
         raise RunError(what, str(file), fix)
-    check_unshared(file, beside)
+    _check_unshared(file, beside)
     return beside
 
 
-def check_unshared(file: Path, folder: Path) -> None:
+def folder_for_library(file: Path) -> Path:
+    """Return the fleet folder behind an Arduino library. Raises RunError if the file's fleet may be in another one."""
+    built = linked_folder(file.parent, file.name)
+    if not is_fleet_folder(built) and (found := _other_folder(file, built)):
+        what = f"has a fleet in {found}, but its library would come from {built}, with another key"
+        separate = quoted("gossamer", "fleet", "build", file, "--out", built)
+        raise RunError(what, str(file), f"move that fleet to {built}, or run `{separate}` once for a separate one")
+    _check_unshared(file, built)
+    return built
+
+
+def _check_unshared(file: Path, folder: Path) -> None:
     """Raise RunError if a folder holds the fleet of another fleet file."""
     if not is_fleet_folder(folder):
         return
@@ -51,10 +62,17 @@ def source_record(file: Path, folder: Path) -> dict[str, bytes]:
 
 
 def _other_folder(file: Path, beside: Path) -> Path | None:
-    """Return the --out of the project's last flash, or else ./out, if that is another folder with the file's fleet."""
+    """Return the --out of the project's last flash, or a former default, if that is another folder with its fleet.
+
+    The default was `out` in the working folder, which may have been this one, or any above the file.
+    """
     folders = [linked_folder(file.parent, file.name)]
     if _recorded_source(beside) is None and _may_be_built_from(file, Path(OUT)):
         folders.append(Path(OUT))
+    if not is_fleet_folder(beside):
+        above = (parent / OUT for parent in file.resolve().parents)
+        unrecorded = (one for one in above if is_fleet_folder(one) and not (one / _SOURCE).exists())
+        folders += [one for one in unrecorded if _may_be_built_from(file, one)]
     return next((one for one in folders if is_fleet_folder(one) and one.resolve() != beside.resolve()), None)
 
 

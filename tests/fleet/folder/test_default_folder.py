@@ -67,6 +67,22 @@ def test_a_former_default_folder_is_found_by_every_fleet_that_was_built_there(bu
 
 
 @pytest.mark.parametrize("options", [(), LIBRARY])
+def test_a_former_default_folder_above_the_project_is_found_from_within_it(build, options, monkeypatch):
+    build("a/fleet.toml", "--out=out")
+    Path("out", RECORD).unlink()
+    former = Path("out").resolve()
+    rename_fleet("b/fleet.toml", "other")
+    monkeypatch.chdir("b")
+    build("fleet.toml", *options)
+    monkeypatch.chdir("../a")
+    assert mentions(build("fleet.toml", *options, code=2), str(former), "another key") and not Path("out").exists()
+    before = key(former)
+    former.rename("out")
+    build("fleet.toml", *options)
+    assert key("out") == before
+
+
+@pytest.mark.parametrize("options", [(), LIBRARY])
 def test_a_second_file_in_one_folder_does_not_get_the_key_of_the_first(build, options):
     build("a/fleet.toml")
     shutil.copy("a/fleet.toml", "a/second.toml")

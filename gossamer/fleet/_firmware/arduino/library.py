@@ -14,7 +14,6 @@ from gossamer.codegen._package.folder import write_package, written_before
 from gossamer.codegen._package.kinds import Package, check_package_names, title_of
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._esp_idf.cmake import linked_folder
 from gossamer.fleet._firmware.arduino.continuity import check_class_numbers, check_key
 from gossamer.fleet._firmware.arduino.sketchbook import sketchbooks
 from gossamer.fleet._firmware.arduino.sources import DEFINITION, KEY_HEADER, PORT, key_header, source_files
@@ -22,7 +21,7 @@ from gossamer.fleet._firmware.arduino.texts import EXAMPLE, PLATFORM, library_te
 from gossamer.fleet._firmware.build import build_folder
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._firmware.receivers import receiver_warnings
-from gossamer.fleet._folder.default_folder import check_unshared
+from gossamer.fleet._folder.default_folder import folder_for_library
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet._folder.sample_privacy import ignore_samples, samples_block_of, tracking_warning
 from gossamer.fleet._image.memory import check_backbone, check_fit
@@ -53,10 +52,9 @@ def write_fleet_library(
     check_package_names(Package.ARDUINO, "fleet", folder)
     written_before(folder, title)
 
-    built = linked_folder(fleet.path.parent, fleet.path.name)
+    built = folder_for_library(fleet.path)
     if folder.resolve() == built.resolve():
         raise RunError("is the fleet's own folder", str(folder), f"name another for the library, such as lib/{name}")
-    check_unshared(fleet.path, built)
     if is_fleet_folder(built) and not new_key:
         fix = "restore it and owner.key, which git ignores, or add --new-key and upload to every board again"
         read_fleet_key(built, fix)
