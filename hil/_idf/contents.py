@@ -131,8 +131,10 @@ class Board:
     @property
     def has_foreign_program(self) -> bool:
         """Tell whether its program is neither a fleet's nor one of Gossamer's own nodes."""
+        if not self.has_other_firmware:
+            return False
         is_renamed = bool(self.table and self.program) and not self.program.startswith("gossamer_")
-        return self.has_other_firmware and (is_renamed or not self.has_node_program)
+        return is_renamed or not self.has_node_program
 
     @property
     def is_only_node(self) -> bool:

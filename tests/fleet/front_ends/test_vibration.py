@@ -148,7 +148,7 @@ def test_the_front_end_has_the_bits_of_numpy(rate_hz, tmp_path):
 def test_an_older_fleet_keeps_its_classes_and_gets_one_hint(tmp_path):
     file = write_files(tmp_path, {}, FLEET)
     old, new = load_fleet(file, [MOTION]), load_fleet(file)
-    assert (old.own.classes, old.own.hold_ms) == (("normal", "anomaly"), 0)
+    assert (old.own.classes, old.own.hold_ms) == (("normal", "anomaly"), 15_000)
     assert (new.own.classes, new.own.hold_ms) == (("normal", "louder", "changed"), 15_000)
     (hint,) = cautions(old, build_fleet_image(old, scaling=np.ones((2, 51), np.float32)), 1)
     assert mentions(hint, "vibration") and not list(cautions(new, build_fleet_image(new), 1))

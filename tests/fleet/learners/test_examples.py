@@ -97,7 +97,11 @@ def test_a_network_has_the_block_of_learners_only_with_a_limit(tmp_path: Path) -
         (FLEET, ["fleet.unknown_below=0.6"], []),
         (FLEET, ['fleet.classes=["a", "b", "c", "d", "e"]'], ["do not hear boards with the old image"]),
         (FLEET, ["fleet.keep=150"], ["lose up to 50 samples of the fleet"]),
-        (NETWORK, [], ["lose their weights", "because the learner changes", "flash the program too"]),
+        (
+            NETWORK,
+            [],
+            ["lose their weights", "because the learner changes", "learner is part of", "flash the program too"],
+        ),
     ],
 )
 def test_a_new_image_tells_what_it_costs(before: str, overrides: list[str], costs: list[str], tmp_path: Path) -> None:
