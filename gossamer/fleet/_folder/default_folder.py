@@ -96,8 +96,8 @@ def _likely_source(folder: Path, file: Path) -> Path:
     copy = folder / FLEET_FILE
 
     def likeness(one: Path) -> tuple[bool, float]:
-        lines = (path.read_bytes().splitlines() for path in (one, copy))
-        return _values(one).get("name") == _values(copy).get("name"), SequenceMatcher(None, *lines).ratio()
+        lines = SequenceMatcher(None, one.read_bytes().splitlines(), copy.read_bytes().splitlines())
+        return _values(one).get("name") == _values(copy).get("name"), lines.ratio()
 
     others = [one for one in sorted_paths(file.parent.glob("*.toml")) if "fleet" in _values(one)]
     return max([file, *others], key=likeness) if copy.is_file() else file
