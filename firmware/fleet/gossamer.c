@@ -258,7 +258,7 @@ static bool open(void)
                                     : GS_ERR_CONFIG;
     const char *text = bytes && !has_memory ? board.lacks_ram : gs_err_text(err);
     if (!bytes && gs_fleet_lacks_learner(board.image, board.image_len)) {
-        text = "this program and the image have different learners; flash both with `gossamer fleet flash`";
+        text = "this program and the image have different learners; run `gossamer fleet flash`";
     }
     while (err || refusal()) { /* repeated, because a console is often attached long after the start */
         board.port.log(board.port.ctx, refusal() ? refusal() : text);
