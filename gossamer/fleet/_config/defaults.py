@@ -12,6 +12,7 @@ from gossamer.experiment import Tables, as_toml
 from gossamer.fleet._config.front import SPEECH_MODELS
 from gossamer.spec._fronts import Backbone
 from gossamer.spec._fronts.model import Model
+from gossamer.spec._learners import learner_named
 from gossamer.spec.constants import SIGNATURE_SIDE_MIN
 
 HOLD_S: Final = 15
@@ -70,7 +71,7 @@ def _can_check_view(tables: Tables) -> bool:
     if not isinstance(model, dict):
         return False
     is_sized = "layers" in model or "weights" in model or "ask" in tables["fleet"]
-    return model.get("kind") == "examples" or (model.get("means") is True and not is_sized)
+    return learner_named(model.get("kind")).shares_samples or (model.get("means") is True and not is_sized)
 
 
 def _add(fleet: dict[str, Any], defaults: Mapping[str, Any], is_stored: bool) -> Unstated:
