@@ -158,7 +158,11 @@ def test_a_threshold_without_a_measurement_fails() -> None:
         (["emu.on_loss=continue"], ["--min-accuracy", "0.99"], 4),
     ],
 )
-def test_lost_nodes_fail_a_coordinator_unless_they_are_allowed(sets: list[str], flags: list[str], code: int) -> None:
+def test_lost_nodes_fail_a_coordinator_unless_they_are_allowed(
+    sets: list[str], flags: list[str], code: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Path("run.key").write_text("5a" * 32)
+    monkeypatch.setenv("GOSSAMER_KEY_FILE", "run.key")
     Path("cluster.toml").write_text(load_experiment(TINY, [*REMOTE, *sets]).resolved().dumps())
     record_cluster(Path("cluster.toml"), lost=(1, 2))
     assert main(["run", "run", *flags]) == code
