@@ -1,27 +1,18 @@
-#include "gs_keep.h"
+#include "gs_keep_internal.h"
 
 #include "gs_bytes.h"
 #include "gs_rng.h"
 
-#define RECORD_SAMPLE 1u
-#define RECORD_NOTE 2u
-#define RECORD_STAMP 3u
-#define RECORD_CLASS 4u
-#define RECORD_COUNTERS 5u
 #define RECORD_HEAD_BYTES 8u /* of a sample: u32 number (0: the place is empty), u16 place, u8 class id, u8 marks */
 #define CLASS_BYTES 5u       /* u32 CRC of the name, u8 id */
-#define NO_ID 255u
-#define NAMED 1u /* marks of a stamp: classes have records */
-#define MOVED 2u /* and some id is not its class's label */
-#define HELD_OUT 1u
-#define QUIET 2u
-#define ANSWERED 4u
-#define CHECK_SHIFT 3u /* The other marks of a sample are a check of its class's name, from 1 to 31, or 0. */
-#define QUIET_MIN 10u  /* places for what nobody named, however little is named */
+#define NAMED 1u             /* marks of a stamp: classes have records */
+#define MOVED 2u             /* and some id is not its class's label */
+#define CHECK_SHIFT 3u       /* The other marks of a sample are a check of its class's name, from 1 to 31, or 0. */
+#define QUIET_MIN 10u        /* places for what nobody named, however little is named */
 
 #define ASIDE 0x80u /* a bit of keep->quiet */
 
-static size_t sample_bytes(const gs_config_t *config)
+size_t gs_keep_sample_bytes(const gs_config_t *config)
 {
     return RECORD_HEAD_BYTES + config->row_bytes;
 }
@@ -29,12 +20,12 @@ static size_t sample_bytes(const gs_config_t *config)
 /* Of the longest record. */
 static size_t record_bytes(const gs_config_t *config)
 {
-    return sample_bytes(config) > GS_KEEP_NOTE_BYTES ? sample_bytes(config) : GS_KEEP_NOTE_BYTES;
+    return gs_keep_sample_bytes(config) > GS_KEEP_NOTE_BYTES ? gs_keep_sample_bytes(config) : GS_KEEP_NOTE_BYTES;
 }
 
 size_t gs_keep_bytes(const gs_config_t *config)
 {
-    return sample_bytes(config) + record_bytes(config) + (sizeof(uint32_t) + 3) * config->shard_max +
+    return gs_keep_sample_bytes(config) + record_bytes(config) + (sizeof(uint32_t) + 3) * config->shard_max +
            config->model.classes;
 }
 
@@ -94,8 +85,7 @@ static bool is_aside(const gs_keep_t *keep, uint32_t place)
     return keep->quiet[place] & ASIDE;
 }
 
-/* The class id of the sample at a place, or NO_ID if there is none. */
-static uint8_t id_at(const gs_keep_t *keep, uint32_t place)
+uint8_t gs_keep_id_at(const gs_keep_t *keep, uint32_t place)
 {
     if (place >= keep->config->shard_max || !keep->numbers[place] || (place >= keep->count && !is_aside(keep, place))) {
         return NO_ID;
@@ -107,7 +97,7 @@ static uint8_t id_at(const gs_keep_t *keep, uint32_t place)
 static bool has_aside(const gs_keep_t *keep, uint8_t id)
 {
     uint32_t place = gs_keep_label_of(keep, id) == keep->config->model.classes ? 0 : keep->config->shard_max;
-    while (place < keep->config->shard_max && id_at(keep, place) != id) {
+    while (place < keep->config->shard_max && gs_keep_id_at(keep, place) != id) {
         ++place;
     }
     return place < keep->config->shard_max;
@@ -134,7 +124,7 @@ static bool is_needed(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
         return label < keep->config->model.classes ? keep->ids[label] == data[4] : has_aside(keep, data[4]);
     }
     const uint32_t place = gs_load_u16(data + 4);
-    return kind == RECORD_SAMPLE && id_at(keep, place) == data[6] && keep->numbers[place] == gs_load_u32(data);
+    return kind == RECORD_SAMPLE && gs_keep_id_at(keep, place) == data[6] && keep->numbers[place] == gs_load_u32(data);
 }
 
 /* A later record of a name or an id replaces the earlier ones. */
@@ -178,7 +168,7 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     const uint32_t place = gs_load_u16(data + 4);
     keep->newest = gs_load_u32(data) > keep->newest ? gs_load_u32(data) : keep->newest;
     see_id(keep, data[6]);
-    if (len != sample_bytes(keep->config)) {
+    if (len != gs_keep_sample_bytes(keep->config)) {
         return;
     }
     if (place >= keep->config->shard_max) {
@@ -198,7 +188,7 @@ static void on_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
     keep->count = place >= keep->count ? place + 1 : keep->count;
 }
 
-static void pack_sample(gs_keep_t *keep, uint32_t place)
+void gs_keep_pack_sample(gs_keep_t *keep, uint32_t place)
 {
     static const uint8_t marks[] = {[GS_BY_NOBODY] = QUIET, [GS_BY_MODEL] = ANSWERED};
     uint8_t *record = keep->record;
@@ -212,10 +202,10 @@ static void pack_sample(gs_keep_t *keep, uint32_t place)
     memcpy(record + RECORD_HEAD_BYTES, features_at(keep, place), keep->config->row_bytes);
 }
 
-static gs_err_t write_sample(gs_keep_t *keep, uint32_t place)
+gs_err_t gs_keep_write_sample(gs_keep_t *keep, uint32_t place)
 {
-    pack_sample(keep, place);
-    return gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+    gs_keep_pack_sample(keep, place);
+    return gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, gs_keep_sample_bytes(keep->config));
 }
 
 static void clear_place(gs_keep_t *keep, uint32_t place)
@@ -232,7 +222,7 @@ static gs_err_t move_sample(gs_keep_t *keep, uint32_t from, uint32_t to)
     keep->held_out[to] = keep->held_out[from];
     keep->quiet[to] = keep->quiet[from];
     memcpy(features_at(keep, to), features_at(keep, from), keep->config->row_bytes);
-    const gs_err_t err = write_sample(keep, to);
+    const gs_err_t err = gs_keep_write_sample(keep, to);
     clear_place(keep, from);
     return err;
 }
@@ -432,7 +422,7 @@ static gs_err_t adopt(gs_keep_t *keep)
     const uint32_t before = keep->count;
     gs_err_t err = close_gaps(keep);
     for (uint32_t place = keep->count; keep->changes & GS_KEEP_CLASS_GONE && place < before && !err; ++place) {
-        err = write_sample(keep, place); /* mark it empty, so that its sample is dropped only once */
+        err = gs_keep_write_sample(keep, place); /* mark it empty, so that its sample is dropped only once */
     }
     return keep->is_mounted ? err : GS_ERR_CHECKPOINT;
 }
@@ -473,7 +463,7 @@ gs_err_t gs_keep_open_for(gs_keep_t *keep, const gs_config_t *config, uint16_t n
     keep->features = features;
     keep->numbers = memory;
     keep->record = (uint8_t *)(keep->numbers + places);
-    uint8_t *room = keep->record + sample_bytes(config);
+    uint8_t *room = keep->record + gs_keep_sample_bytes(config);
     keep->labels = room + record_bytes(config);
     keep->held_out = keep->labels + places;
     keep->quiet = keep->held_out + places;
@@ -655,9 +645,9 @@ static uint32_t put_sample(gs_keep_t *keep, const gs_sample_t *sample, put_kind_
     if (kind == PUT_CORRECTION) {
         keep->held_out[place] = 0;
     }
-    pack_sample(keep, place);
+    gs_keep_pack_sample(keep, place);
     keep->labels[place] = stored; /* until a correction is written, the log has to move the old record along */
-    *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, sample_bytes(keep->config));
+    *err = gs_keep_write_record(keep, RECORD_SAMPLE, keep->record, gs_keep_sample_bytes(keep->config));
     keep->labels[place] = sample->label;
     return place;
 }
@@ -686,7 +676,7 @@ gs_err_t gs_keep_put_at(gs_keep_t *keep, uint32_t place, const gs_sample_t *samp
     memcpy(features_at(keep, place), sample->features, keep->config->row_bytes);
     keep->count = place == keep->count ? place + 1 : keep->count;
     keep->newest = sample->number > keep->newest ? sample->number : keep->newest;
-    return write_sample(keep, place);
+    return gs_keep_write_sample(keep, place);
 }
 
 gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place)
@@ -694,7 +684,7 @@ gs_err_t gs_keep_remove(gs_keep_t *keep, uint32_t place)
     const uint32_t last = keep->count - 1;
     clear_place(keep, place);
     memset(features_at(keep, place), 0, keep->config->row_bytes);
-    const gs_err_t err = place == last ? write_sample(keep, place) : move_sample(keep, last, place);
+    const gs_err_t err = place == last ? gs_keep_write_sample(keep, place) : move_sample(keep, last, place);
     keep->count = last;
     return err;
 }
@@ -706,7 +696,7 @@ gs_err_t gs_keep_remove_aside(gs_keep_t *keep, uint32_t newest)
         if (is_aside(keep, place) && keep->numbers[place] <= newest) {
             clear_place(keep, place);
             memset(features_at(keep, place), 0, keep->config->row_bytes);
-            err = write_sample(keep, place);
+            err = gs_keep_write_sample(keep, place);
         }
     }
     return err;
@@ -719,55 +709,4 @@ gs_err_t gs_keep_drop_all(gs_keep_t *keep)
     keep->count = 0;
     memset(keep->quiet, 0, keep->config->shard_max);
     return put_stamp(keep, &stamp);
-}
-
-/* --- after a failure -------------------------------------------------------------------------------------------- */
-
-enum { ITEM_STAMP, ITEM_COUNTERS, ITEM_NOTE, ITEM_PLACES };
-
-static uint32_t keep_item_of(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
-{
-    gs_keep_t *keep = ctx;
-    if (kind == RECORD_STAMP || kind == RECORD_COUNTERS || kind == RECORD_NOTE) {
-        return kind == RECORD_STAMP ? ITEM_STAMP : kind == RECORD_COUNTERS ? ITEM_COUNTERS : ITEM_NOTE;
-    }
-    if (kind != RECORD_SAMPLE || len != sample_bytes(keep->config)) {
-        return GS_LOG_NO_ITEM;
-    }
-    const uint32_t place = gs_load_u16(data + 4);
-    pack_sample(keep, place);
-    const bool has_other_marks = (keep->record[7] ^ data[7]) & (HELD_OUT | QUIET | ANSWERED);
-    return has_other_marks ? GS_LOG_NO_ITEM : ITEM_PLACES + place;
-}
-
-static void keep_store_item(void *ctx, uint32_t item)
-{
-    gs_keep_t *keep = ctx;
-    if (item == ITEM_STAMP) {
-        (void)gs_keep_write_record(keep, RECORD_STAMP, &keep->stored, sizeof keep->stored);
-    } else if (item == ITEM_COUNTERS && keep->reserved > 0) {
-        gs_keep_reserve(keep, keep->reserved);
-    } else if (item == ITEM_NOTE && keep->note_bytes > 0) {
-        (void)gs_keep_write_record(keep, RECORD_NOTE, keep->note, keep->note_bytes);
-    } else if (item >= ITEM_PLACES && id_at(keep, item - ITEM_PLACES) != NO_ID) {
-        (void)write_sample(keep, item - ITEM_PLACES);
-    }
-}
-
-static void keep_add_missing(void *ctx)
-{
-    gs_keep_t *keep = ctx;
-    const gs_keep_guest_t *guest = &keep->image.guest;
-    const gs_log_items_t items = {keep, ITEM_PLACES + keep->config->shard_max, keep_item_of, keep_store_item};
-    gs_log_add_missing(&keep->log, &items);
-    if (guest->add_missing) {
-        guest->add_missing(guest->owner.ctx);
-    }
-}
-
-void gs_keep_repair(gs_keep_t *keep)
-{
-    if (keep->is_mounted) {
-        gs_log_repair(&keep->log, keep_add_missing);
-    }
 }

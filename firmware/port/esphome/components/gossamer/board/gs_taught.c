@@ -3,22 +3,18 @@
 #include <stddef.h>
 
 #include "gs_bytes.h"
-#include "store/gs_keep.h"
+#include "store/gs_keep_internal.h"
 #include "store/gs_ledger_internal.h"
-
-/* The kinds of two records of gs_keep.c, which stores the examples of anomalies. */
-#define KEPT_SAMPLE 1u
-#define KEPT_STAMP 3u
 
 static void read_record(void *ctx, uint8_t kind, const uint8_t *data, size_t len)
 {
     gs_taught_t *taught = ctx;
-    if (kind == KEPT_SAMPLE || kind == RECORD_ENTRY || kind == RECORD_RESCUED_ENTRY) {
+    if (kind == RECORD_SAMPLE || kind == RECORD_ENTRY || kind == RECORD_RESCUED_ENTRY) {
         taught->has_examples = true;
     } else if (kind == RECORD_START && len == sizeof(gs_ledger_stamp_t)) {
         taught->has_meaning = true;
         taught->meaning = gs_load_u32(data + offsetof(gs_ledger_stamp_t, front_crc));
-    } else if (kind == KEPT_STAMP && len == sizeof(gs_stamp_t)) {
+    } else if (kind == RECORD_STAMP && len == sizeof(gs_stamp_t)) {
         taught->has_meaning = true;
         taught->meaning = gs_load_u32(data + offsetof(gs_stamp_t, front_crc)) ^ 1u;
     }
