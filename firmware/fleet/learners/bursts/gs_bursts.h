@@ -43,8 +43,8 @@
 #define GS_BURST_PERIOD_MS_MAX 60000u
 #define GS_BURST_PATIENCE_MS 60000u /* While lessons keep coming, neither a tally nor a call waits longer. */
 
-#define GS_BURST_TRIP_MS 750u                                                 /* within which an answer usually comes */
-#define GS_BURST_FRAME_BYTES (GS_HEADER_BYTES + GS_SEAL_BYTES + GS_TAG_BYTES) /* around a message */
+#define GS_BURST_TRIP_MS 750u                         /* within which an answer usually comes */
+#define GS_BURST_FRAME_BYTES GS_SEALED_FRAME_BYTES(0) /* around a message */
 #define GS_BURST_HEAD_BYTES 2u
 #define GS_BURST_ITEM_BYTES 10u /* of a list: u16 board, u32 version, u32 CRC */
 

@@ -48,14 +48,8 @@ void gs_network_tell_resume(gs_fleet_t *fleet, uint16_t board)
     if (greatest > 0) {
         uint8_t payload[4];
         uint8_t packed[GS_HEADER_BYTES + sizeof payload + GS_TAG_BYTES];
-        const gs_frame_t frame = {.type = GS_MESSAGE_RESUME,
-                                  .src = fleet->id,
-                                  .dst = board,
-                                  .round = UINT32_MAX,
-                                  .seq = ++fleet->published,
-                                  .fragments = 1,
-                                  .len = sizeof payload,
-                                  .payload = payload};
+        gs_frame_t frame = gs_fleet_next_frame(fleet, GS_MESSAGE_RESUME, board, payload, sizeof payload);
+        frame.round = UINT32_MAX;
         gs_store_u32(payload, greatest);
         gs_pacer_of(fleet->config)->send(fleet, packed, gs_wire_pack(&frame, &fleet->key, packed));
     }
