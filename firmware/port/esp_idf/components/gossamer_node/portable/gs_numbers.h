@@ -1,7 +1,8 @@
 /* Numbers on MQTT messages (gossamer/link/mqtt.py): what hides that a broker gives a message twice, or loses it.
 
    A message is one encrypted frame behind the session of its sender and a number that counts up from 1, both u32,
-   little-endian.   This is a node's end: it sends on one topic and hears one. A message is kept until the other end has confirmed it.
+   little-endian. This is a node's end: it sends on one topic and hears one. A message is kept until the other end has
+   confirmed it.
 
    Until the coordinator is heard, every message begins a new session: a node may say HELLO for hours before anybody
    listens, and nobody shall ask for all of it. For the same reason the first message of a session is taken whatever its

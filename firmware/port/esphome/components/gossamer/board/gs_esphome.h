@@ -26,8 +26,8 @@ typedef struct {
     const char *files;             /* without ESP-IDF: the path, less its suffix, of the files that stand for flash */
     bool has_journal;
     uint32_t meaning; /* of the image's examples, as in gs_taught.h */
-    const uint32_t
-        *droppable; /* The board does not start on examples with another meaning, unless that is listed here. */
+    /* The board does not start on examples with another meaning, unless that is listed here. */
+    const uint32_t *droppable;
     size_t droppable_count;
     const char *keeping_advice; /* what else may keep such examples; it may be empty */
 } gs_esphome_config_t;
