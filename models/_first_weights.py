@@ -18,10 +18,11 @@ from gossamer.experiment import Experiment, as_toml_line
 from gossamer.experiment._kept_files import GIVEN
 from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
 from gossamer.job import Job
-from gossamer.models._dataset import Dataset, Scaling
+from gossamer.models._dataset import Dataset
 from gossamer.models._describing import interface_of
 from gossamer.models._inference import Inference, Samples
 from gossamer.models._rescaling import FoldingError, for_inputs, for_targets, is_scaled, last_linear_block, scale_alike
+from gossamer.models._scaling import Scaling
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import F32, Block, Model
 

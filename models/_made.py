@@ -9,7 +9,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.models._dataset import Dataset, frozen, standardized
+from gossamer.models._dataset import Dataset, frozen
+from gossamer.models._scaling import standardized
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream
 

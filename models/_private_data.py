@@ -16,7 +16,8 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment
 from gossamer.experiment._public_rows import public_rows_problem
 from gossamer.models import partition
-from gossamer.models._dataset import Dataset, Scaling
+from gossamer.models._dataset import Dataset
+from gossamer.models._scaling import Scaling
 from gossamer.models.partition import Indices
 
 _FEW_HELD_OUT: Final = 20

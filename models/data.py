@@ -16,8 +16,9 @@ import numpy as np
 
 from gossamer._util.installing import pip_install
 from gossamer.errors import ExperimentError, GossamerError, Problem
-from gossamer.models._dataset import Dataset, Scaling, frozen, standardized
+from gossamer.models._dataset import Dataset, frozen
 from gossamer.models._made import blobs, mnist_1d
+from gossamer.models._scaling import Scaling, standardized
 from gossamer.models._shapes import shapes
 
 _DISTRIBUTIONS = {"sklearn": "scikit-learn"}  # where a package is installed by another name

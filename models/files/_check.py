@@ -11,10 +11,11 @@ from numpy.typing import NDArray
 
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
-from gossamer.models._dataset import Column, Confirmation, Dataset, HoldOut, Scaling, frozen, global_moments
+from gossamer.models._dataset import Column, Dataset, HoldOut, frozen
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
 from gossamer.models.files._raw import Raw
+from gossamer.models.files._scaled import scale_features
 from gossamer.models.files._suspects import (
     is_named_clock,
     refuse_guessed_columns,
@@ -27,11 +28,8 @@ from gossamer.models.files._test_rows import has_alike_neighbours
 from gossamer.spec._tasks import TaskDefinition
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
-_BYTE: Final = 1 / 255
 _CLASSES_SHOWN: Final = 10
-_BYTES_FEW: Final = 32  # images that end below are no images of 256 greys
 _PARTS: Final = {"train": False, "test": True, 0: False, 1: True, "0": False, "1": True}
-_Rows = NDArray[Any] | slice
 
 
 def check(
@@ -68,32 +66,21 @@ def check(
         warn_of_answers(raw, x, None if task else y, findings)
     test = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
     groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
-    # The kind of scaling is chosen on the rows `inspected`, and its constants are computed from the rows `fitted`.
-    inspected: _Rows = slice(None)
-    fitted: _Rows = _seen(test, count)
+    fitted: NDArray[Any] = _seen(test, count)
     if public is not None and not findings:
-        inspected = fitted = public(count, test, raw.before_test)
+        fitted = public(count, test, raw.before_test)
         if not len(fitted):
             findings.say("has too few samples to hold any out", "add rows")
             raise UnreadableError
-    features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), fitted, findings)
-    if public is not None and scaling is not None:  # A private value may lie far outside those that were fitted.
-        features = features.clip(-_FLOAT32_MAX, _FLOAT32_MAX)
-    if features.dtype == np.uint8 and scale == _BYTE:
-        scale = _of_few_values(features[inspected], data, findings)
-    offset = 0.0
-    if data.scaling == "global" and features.dtype == np.uint8:
-        mean, deviation = global_moments(features[fitted])
-        scale = 1 / deviation
-        offset = -mean / deviation
+    scaled = scale_features(x, raw, data, task, fitted, findings, is_private=public is not None)
     return frozen(
         Dataset(
             name=data.called,
-            x=features,
+            x=scaled.x,
             y=y,
             classes=len(names),
-            feature_scale=scale,
-            feature_offset=offset,
+            feature_scale=scaled.scale,
+            feature_offset=scaled.offset,
             source=", ".join(data.files),
             licence="as its owner says",
             test=test,
@@ -103,7 +90,7 @@ def check(
             columns=_facts(raw, x, names, data),
             targets=targets,
             target_names=target_names,
-            scaling=scaling,
+            scaling=scaled.scaling,
             axes=raw.axes,
             is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
             is_reversed=set(raw.directions) == {-1},
@@ -145,7 +132,7 @@ def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     return np.where(missing | infinite | large, 0.0, raw.x)
 
 
-# --- parts, groups, scaling -------------------------------------------------------------------------------------------
+# --- parts and groups -------------------------------------------------------------------------------------------------
 
 
 def is_test_part(value: Any) -> bool | None:
@@ -178,68 +165,9 @@ def _groups(groups: Sequence[Any], data: DataSection, findings: Findings) -> NDA
     return np.array([numbers[word] for word in words], np.int64)
 
 
-def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None) -> str:
-    """Resolve `auto`. A detector treats all pixels alike, as does the C that reads its camera."""
-    if data.scaling != "auto":
-        return data.scaling
-    if x.dtype == np.uint8:
-        return "bytes"
-    if task is None or not task.has_grid:
-        return "standard"
-    return "bytes" if x.min() >= 0 and 1 < x.max() <= 255 and (x == np.floor(x)).all() else "none"
-
-
-def _scaled(
-    x: NDArray[Any], raw: Raw, scaling: str, fitted: _Rows, findings: Findings
-) -> tuple[NDArray[Any], float, Scaling | None]:
-    """Return the features as nodes store them, what a model multiplies them by, and how they were scaled.
-
-    Means and ranges are those of the rows `fitted`.
-    """
-    match scaling:
-        case "bytes":
-            return _bytes(x, raw, findings), _BYTE, None
-        case "none":
-            return (x if x.dtype == np.uint8 else x.astype(np.float32)), 1.0, None
-        case "global" if x.dtype == np.uint8:
-            return x, 1.0, None  # They stay bytes, which the model scales and shifts.
-        case "sample" if x.shape[1] == 1:
-            findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
-    values = x.astype(np.float64)
-    how = _fitted(scaling, values[fitted])
-    with np.errstate(over="ignore"):  # Infinite features are clipped or refused later.
-        return how.apply(values), 1.0, how
-
-
 def _seen(test: NDArray[np.bool_] | None, count: int) -> NDArray[np.bool_]:
     """Return which samples a scaling is computed from without privacy."""
     return ~test if test is not None and not test.all() else np.ones(count, np.bool_)
-
-
-def _fitted(scaling: str, values: NDArray[np.float64]) -> Scaling:
-    width = values.shape[1]
-    match scaling:
-        case "standard":
-            return Scaling.standard(values)
-        case "global":
-            mean, deviation = global_moments(values)
-            return Scaling(np.full(width, mean), np.full(width, deviation))
-        case "sample":
-            return Scaling(np.zeros(width), np.ones(width), by_sample=True)
-    low, high = values.min(axis=0), values.max(axis=0)
-    return Scaling(low, np.where(high > low, high - low, 1))
-
-
-def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) -> float:
-    """Return what makes the largest byte 1 where all are small: divided by 255, a model would hardly see them."""
-    largest = int(x.max(initial=0))
-    if not 0 < largest < _BYTES_FEW:
-        return _BYTE
-    if data.scaling == "bytes":
-        findings.note(f"its largest byte is {largest}, and a model sees it divided by 255: try another data.scaling")
-        return _BYTE
-    findings.note(Confirmation(f"its largest byte is {largest}: a model sees bytes divided by {largest}, not 255"))
-    return 1 / largest
 
 
 def _facts(raw: Raw, x: NDArray[Any], classes: Sequence[str], data: DataSection) -> tuple[Column, ...]:
@@ -257,14 +185,3 @@ def _facts(raw: Raw, x: NDArray[Any], classes: Sequence[str], data: DataSection)
     others = [Column(repr(data.split), "", "", "split")] if raw.parts is not None and data.split else []
     others += [Column(repr(data.group), "", "", "group")] if raw.groups is not None and not data.is_by_file else []
     return (*features, *labels, *others, *(Column(repr(name), "", "", f"left out: {why}") for name, why in raw.left))
-
-
-def _bytes(x: NDArray[Any], raw: Raw, findings: Findings) -> NDArray[np.uint8]:
-    if x.dtype == np.uint8:
-        return x
-    wrong = (x < 0) | (x > 255) | (x != np.floor(x))
-    for column in np.flatnonzero(wrong.any(axis=0)).tolist():
-        rows = np.flatnonzero(wrong[:, column]).tolist()
-        findings.at(raw.columns[column], rows, "no whole number 0 .. 255", "choose another data.scaling than 'bytes'")
-    whole: NDArray[np.uint8] = np.where(wrong, 0, x).astype(np.uint8)
-    return whole

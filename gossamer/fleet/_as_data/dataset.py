@@ -24,7 +24,7 @@ from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
 from gossamer.fleet._traces.targets import TARGET, read_rows, stored_inputs, stored_targets
 from gossamer.fleet._weights.starting import read_given
 from gossamer.models import Dataset
-from gossamer.models._dataset import Scaling
+from gossamer.models._scaling import Scaling
 from gossamer.models._stand_ins import StandIns
 from gossamer.spec.constants import Task
 from gossamer.spec.front import BYTES_PER_UNIT

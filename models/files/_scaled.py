@@ -1,0 +1,129 @@
+"""Choose the scaling of a file's features, fit it, and apply it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.experiment import DataSection
+from gossamer.models._dataset import Confirmation
+from gossamer.models._scaling import Scaling, global_moments
+from gossamer.models.files._findings import Findings
+from gossamer.models.files._raw import Raw
+from gossamer.spec._tasks import TaskDefinition
+
+_FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
+_BYTE: Final = 1 / 255
+_BYTES_FEW: Final = 32  # images that end below are no images of 256 greys
+_Rows = NDArray[Any] | slice
+
+
+@dataclass(frozen=True, eq=False)
+class Scaled:
+    """Features as nodes store them, and how they were scaled. A model sees `x * scale + offset`."""
+
+    x: NDArray[Any]
+    scale: float
+    offset: float
+    scaling: Scaling | None
+
+
+def scale_features(
+    x: NDArray[Any],
+    raw: Raw,
+    data: DataSection,
+    task: TaskDefinition | None,
+    fitted: NDArray[Any],
+    findings: Findings,
+    *,
+    is_private: bool,
+) -> Scaled:
+    """Scale the features [n, d] with constants from the rows `fitted`, which is a mask or a list of indices.
+
+    With `is_private`, no other row has any influence on the scaling.
+    """
+    inspected: _Rows = fitted if is_private else slice(None)  # The kind of scaling is chosen on these rows.
+    features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), fitted, findings)
+    if is_private and scaling is not None:  # A private value may lie far outside those that were fitted.
+        features = features.clip(-_FLOAT32_MAX, _FLOAT32_MAX)
+    if features.dtype == np.uint8 and scale == _BYTE:
+        scale = _of_few_values(features[inspected], data, findings)
+    offset = 0.0
+    if data.scaling == "global" and features.dtype == np.uint8:
+        mean, deviation = global_moments(features[fitted])
+        scale = 1 / deviation
+        offset = -mean / deviation
+    return Scaled(features, scale, offset, scaling)
+
+
+def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None) -> str:
+    """Resolve `auto`. A detector treats all pixels alike, as does the C that reads its camera."""
+    if data.scaling != "auto":
+        return data.scaling
+    if x.dtype == np.uint8:
+        return "bytes"
+    if task is None or not task.has_grid:
+        return "standard"
+    return "bytes" if x.min() >= 0 and 1 < x.max() <= 255 and (x == np.floor(x)).all() else "none"
+
+
+def _scaled(
+    x: NDArray[Any], raw: Raw, scaling: str, fitted: _Rows, findings: Findings
+) -> tuple[NDArray[Any], float, Scaling | None]:
+    """Return the features as nodes store them, what a model multiplies them by, and how they were scaled.
+
+    Means and ranges are those of the rows `fitted`.
+    """
+    match scaling:
+        case "bytes":
+            return _bytes(x, raw, findings), _BYTE, None
+        case "none":
+            return (x if x.dtype == np.uint8 else x.astype(np.float32)), 1.0, None
+        case "global" if x.dtype == np.uint8:
+            return x, 1.0, None  # They stay bytes, which the model scales and shifts.
+        case "sample" if x.shape[1] == 1:
+            findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
+    values = x.astype(np.float64)
+    how = _fitted(scaling, values[fitted])
+    with np.errstate(over="ignore"):  # Infinite features are clipped or refused later.
+        return how.apply(values), 1.0, how
+
+
+def _fitted(scaling: str, values: NDArray[np.float64]) -> Scaling:
+    width = values.shape[1]
+    match scaling:
+        case "standard":
+            return Scaling.standard(values)
+        case "global":
+            mean, deviation = global_moments(values)
+            return Scaling(np.full(width, mean), np.full(width, deviation))
+        case "sample":
+            return Scaling(np.zeros(width), np.ones(width), by_sample=True)
+    low, high = values.min(axis=0), values.max(axis=0)
+    return Scaling(low, np.where(high > low, high - low, 1))
+
+
+def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) -> float:
+    """Return what makes the largest byte 1 where all are small: divided by 255, a model would hardly see them."""
+    largest = int(x.max(initial=0))
+    if not 0 < largest < _BYTES_FEW:
+        return _BYTE
+    if data.scaling == "bytes":
+        findings.note(f"its largest byte is {largest}, and a model sees it divided by 255: try another data.scaling")
+        return _BYTE
+    findings.note(Confirmation(f"its largest byte is {largest}: a model sees bytes divided by {largest}, not 255"))
+    return 1 / largest
+
+
+def _bytes(x: NDArray[Any], raw: Raw, findings: Findings) -> NDArray[np.uint8]:
+    if x.dtype == np.uint8:
+        return x
+    wrong = (x < 0) | (x > 255) | (x != np.floor(x))
+    for column in np.flatnonzero(wrong.any(axis=0)).tolist():
+        rows = np.flatnonzero(wrong[:, column]).tolist()
+        findings.at(raw.columns[column], rows, "no whole number 0 .. 255", "choose another data.scaling than 'bytes'")
+    whole: NDArray[np.uint8] = np.where(wrong, 0, x).astype(np.uint8)
+    return whole
