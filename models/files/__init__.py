@@ -24,7 +24,7 @@ from gossamer.models.files._blocks import (
 from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes, too_large
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._csv import first_cells, memory_to_read, start_of
+from gossamer.models.files._csv import first_cells, memory_to_read
 from gossamer.models.files._dates import (
     day_order,
     is_ambiguous,
@@ -62,7 +62,7 @@ from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
 from gossamer.models.files._test_rows import Order, choose_tests, places_of
-from gossamer.models.files._text import Text, find_text
+from gossamer.models.files._text import Text, find_text, start_of
 from gossamer.spec._tasks import TaskDefinition, task_of
 from gossamer.spec.constants import Task
 

@@ -21,14 +21,13 @@ from numpy.typing import NDArray
 from gossamer._util.progress import report_lines
 from gossamer._util.text import counted, from_cell
 from gossamer.experiment import DataSection
-from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._dates import is_moment, time_direction
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._monitor import Capture, as_capture
 from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
 from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
-from gossamer.models.files._text import UTF16_MARKS, Text, find_text
+from gossamer.models.files._text import Text, find_text, start_of
 
 READ_ERRORS: Final = (OSError, EOFError, zlib.error, UnreadableError, csv.Error)
 _START_BYTES: Final = 1 << 20
@@ -39,14 +38,13 @@ _CUT_ROWS_MIN: Final = 5  # Fewer rows do not show which width is the right one.
 _GARBLED_MAX: Final = 0.05  # A larger share of bad rows is a fault of the format rather than of the transmission.
 _MESSAGES_MAX: Final = 0.2  # The same for lines without a number, of which a board prints a dozen when it restarts.
 _GARBLED_ROWS_MIN: Final = 10  # A table of so many rows may always have one bad row.
-_NOT_WINDOWS_TEXT: Final = re.compile(rb"[\x81\x8d\x8f\x90\x9d]")  # Windows-1252 has a letter for every other byte.
 _TRUTHS: Final = {"true": "1", "false": "0"}
 
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     """Read a table with commas, semicolons, tabs, bars or spaces between its cells. Raises: UnreadableError."""
     data, labels = request.data, request.labels
-    text = _text_of(content, findings)
+    text = find_text(lambda: io.BytesIO(content), findings)
     if all(chunk.isspace() for chunk in text.chunks()):
         findings.say("is empty", "write the column names in the first line, and one sample in each further line")
         raise UnreadableError
@@ -103,26 +101,6 @@ def first_sheet(path: Path, wanted: frozenset[str] = frozenset()) -> Sheet | Non
     """Find the table in a file's start, unless that is blank. Raises: one of READ_ERRORS."""
     text = start_of(path, _START_BYTES, Findings(str(path)))
     return None if all(chunk.isspace() for chunk in text.chunks()) else open_sheet(text, wanted)[0]
-
-
-def start_of(path: Path, most_bytes: int, findings: Findings) -> Text:
-    """Return the whole lines among a file's first bytes. Raises: UnreadableError, and what reading raises."""
-    with open_unpacked(path) as stream:
-        start = stream.read(most_bytes)
-    if len(start) == most_bytes and (end := start.rfind(b"\n") + 1):
-        start = start[: end + (start.startswith(UTF16_MARKS) and end % 2)]
-    return _text_of(start, findings, is_noisy=len(start) == most_bytes)
-
-
-def _text_of(content: bytes, findings: Findings, is_noisy: bool = False) -> Text:
-    """Find the encoding, in spite of a few lines of a serial port's noise. Raises: UnreadableError."""
-    if not content.isascii() and _NOT_WINDOWS_TEXT.search(content) and not content.startswith(UTF16_MARKS):
-        lines = content.decode("utf-8", "replace").split("\n")
-        undecoded = [line for line in lines if "\ufffd" in line]
-        if undecoded and _are_few(len(undecoded), len(lines)):
-            findings.note(f"is not UTF-8 text, in line {lines.index(undecoded[0]) + 1}: taken for noise")
-            is_noisy = True
-    return find_text(lambda: io.BytesIO(content), findings, is_noisy)
 
 
 def _are_few(garbled: int, rows: int) -> bool:

@@ -47,7 +47,7 @@ def later_cells(path: Path, names: Sequence[str]) -> dict[str, list[str]]:
     rows = 0
     with suppress(*READ_ERRORS):
         if names:
-            sheet = open_sheet(find_text(lambda: open_unpacked(path), Findings(str(path)), is_noisy=True))[0]
+            sheet = open_sheet(find_text(lambda: open_unpacked(path), Findings(str(path))))[0]
             places = {name: place for place, name in enumerate(sheet.names) if name in found}
             for _, cells in sheet.rows():
                 rows += 1

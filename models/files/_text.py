@@ -6,12 +6,16 @@ import codecs
 import io
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import IO, Final
 
+from gossamer._util.decoding import SAVE_AS_UTF8, UTF8, WINDOWS, find_encoding, read_piece
+from gossamer._util.files import split_name
 from gossamer.experiment import WORKBOOK_FIX
+from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._findings import Findings, UnreadableError
 
-UTF16_MARKS: Final = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_SERIAL_LOG: Final = ".log"
 _WORKBOOK_MARKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 _CHUNK: Final = 1 << 20
 
@@ -35,37 +39,57 @@ class Text:
                 yield chunk + stream.readline()
 
 
-def find_text(source: Callable[[], IO[bytes]], findings: Findings, is_noisy: bool = False) -> Text:
-    """Find the encoding: UTF-8, UTF-16 where the file says so, else what Windows writes in Western Europe.
+def find_text(source: Callable[[], IO[bytes]], findings: Findings) -> Text:
+    """Find the encoding from the first piece that is not ASCII, and check the whole text. Raises: UnreadableError.
 
-    A noisy text, such as the log of a serial port, may contain bytes of no encoding. Raises: UnreadableError.
+    A file named .log is a serial port's log. Boards print UTF-8, so other bytes in it are noise, and are replaced.
     """
+    is_log = split_name(Path(findings.where))[1] == _SERIAL_LOG
+    encoding, decoder = UTF8, None
+    line, last = 1, "\n"
     with source() as stream:
-        start = stream.read(4)
-    if start in _WORKBOOK_MARKS:
-        findings.say("is a workbook or an archive", f"{WORKBOOK_FIX}, or unpack it")
-        raise UnreadableError
-    encoding = "utf-16" if start[:2] in UTF16_MARKS else "utf-8-sig"
-    line, is_ended = _scan(source, encoding, "replace" if is_noisy else "strict")
-    if line is not None:
-        encoding = "cp1252"
-        again, is_ended = _scan(source, encoding, "strict")
-        if again is not None:
-            findings.say(f"is not UTF-8 text, in line {line}", "save it as UTF-8")
+        if stream.read(4) in _WORKBOOK_MARKS:
+            findings.say("is a workbook or an archive", f"{WORKBOOK_FIX}, or unpack it")
             raise UnreadableError
-        findings.note(f"is not UTF-8 text, in line {line}: read as Windows-1252")
-    return Text(source, encoding, is_ended)
-
-
-def _scan(source: Callable[[], IO[bytes]], encoding: str, errors: str) -> tuple[int | None, bool]:
-    """Return the first line that cannot be decoded, if any, and whether the text ends with a line end."""
-    decoder, line, last = codecs.getincrementaldecoder(encoding)(errors), 1, "\n"
     with source() as stream:
         try:
-            while chunk := stream.read(_CHUNK):
-                last = decoder.decode(chunk)[-1:] or last
-                line += chunk.count(b"\n")
-            decoder.decode(b"", final=True)
+            while piece := read_piece(stream, _CHUNK):
+                if decoder is None and not piece.isascii():
+                    encoding = _encoding_of(piece, is_log, findings)
+                    decoder = codecs.getincrementaldecoder(encoding)("replace" if is_log else "strict")
+                last = (decoder.decode(piece)[-1:] or last) if decoder else chr(piece[-1])
+                line += piece.count(b"\n")
+            if decoder:
+                decoder.decode(b"", final=True)
         except UnicodeDecodeError as error:
-            return line + error.object.count(b"\n", 0, error.start), False
-    return None, last in "\r\n"
+            line += error.object.count(b"\n", 0, error.start)
+            mend = f"{SAVE_AS_UTF8}; if it is a serial port's log with noise, end its name in {_SERIAL_LOG}"
+            findings.say(f"is not UTF-8 text, in line {line}", mend)
+            raise UnreadableError from error
+    return Text(source, encoding, last in "\r\n")
+
+
+def _encoding_of(piece: bytes, is_log: bool, findings: Findings) -> str:
+    """Return the encoding to read with. For a piece that has none it is UTF-8, whose decoder finds the bad line."""
+    encoding = find_encoding(piece)
+    if is_log and encoding in (WINDOWS, None):
+        findings.note("is not UTF-8 text throughout: the other bytes are taken for a serial port's noise")
+        return UTF8
+    if encoding == WINDOWS:
+        findings.note("is not UTF-8 text: read as Windows-1252")
+    return encoding or UTF8
+
+
+def start_of(path: Path, most_bytes: int, findings: Findings) -> Text:
+    """Return the whole lines among a file's first bytes. Raises: UnreadableError, and what reading raises."""
+    with open_unpacked(path) as stream:
+        start = read_piece(stream, most_bytes)
+        is_whole = not stream.read(1)
+    text = find_text(lambda: io.BytesIO(start), findings)
+    if is_whole:
+        return text
+    with text.open() as decoded:
+        lines = decoded.read()
+    end = max(lines.rfind("\n"), lines.rfind("\r")) + 1
+    content = lines[: end or None].encode()
+    return Text(lambda: io.BytesIO(content), UTF8, is_ended=end > 0)

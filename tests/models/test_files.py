@@ -230,7 +230,8 @@ def test_a_text_of_another_encoding(own: Callable[..., Experiment], tmp_path: Pa
     (tmp_path / "bad.csv").write_bytes("a,label\n1,0\nä,1\n".encode("latin-1"))
     assert any(told.startswith("column 'a': not a number in line 3;") for told in problems(own('file = "bad.csv"')))
     (tmp_path / "bad.csv").write_bytes("a,label\n1,0\n\x81,1\n".encode("latin-1"))  # Windows has no such letter
-    assert problems(own('file = "bad.csv"')) == ["is not UTF-8 text, in line 3; save it as UTF-8"]
+    (told,) = problems(own('file = "bad.csv"'))
+    assert told.startswith("is not UTF-8 text, in line 3; save it as UTF-8")
 
 
 def test_many_bad_columns_are_summed_up(own: Callable[..., Experiment], tmp_path: Path) -> None:

@@ -80,7 +80,8 @@ def test_a_last_line_that_was_cut_off_is_named_and_left_out(tmp_path, last):
 )
 def test_a_few_garbled_lines_are_named_and_left_out(tmp_path, garbled):
     text = lines()
-    dataset, problems = reading_of(tmp_path, {"a.csv": ["x,y,label", *text[:20], *garbled, *text[20:], "1,,hall"]})
+    name = "a.csv" if garbled[0].isascii() else "a.log"
+    dataset, problems = reading_of(tmp_path, {name: ["x,y,label", *text[:20], *garbled, *text[20:], "1,,hall"]})
     assert_all_rows(dataset, problems)
     assert any(mentions(note, f"{len(garbled)} garbled", "line 22") for note in dataset.notes)
     assert any(mentions(note, "lack a value", f"line {62 + len(garbled)}") for note in dataset.notes)

@@ -51,6 +51,7 @@ PACKAGES = {
     "gossamer._study._paper": "matplotlib numpy",
     "gossamer._system": "filelock platformdirs pywintypes win32api win32file win32security",
     "gossamer._testing.bench": "pytest",
+    "gossamer._util.decoding": "charset_normalizer",
     "gossamer._util.installing": "packaging",
     "gossamer._util.statistics": "numpy scipy",
     "gossamer.cli": "numpy typer",

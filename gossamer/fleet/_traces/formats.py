@@ -47,7 +47,7 @@ def open_table(path: Path, wanted: frozenset[str], findings: Findings, classes: 
         return parquet_table(path, findings)
     if kind == ".json":
         return _edge_impulse(path)
-    text = find_text(lambda: open_unpacked(path), findings, is_noisy=kind == ".log")
+    text = find_text(lambda: open_unpacked(path), findings)
     if export := open_history(text, findings):
         return export
     if log := log_table(text, wanted, findings, kind in CAPTURES):
