@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import ast
-import codecs
 import csv
 import io
 import json
 import re
 import zipfile
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.decoding import SAVE_AS_UTF8, decode_text
 from gossamer.codegen._formats import _c_array
 from gossamer.codegen._formats.model_file import find_reader, plain_bytes
 from gossamer.codegen.ir import ModelError
@@ -29,16 +29,13 @@ _PACKED_BYTES_MOST: Final = 1 << 20
 ONE_PER_LINE: Final = "write one name per line, in the order of the model's scores"
 
 
-def read_labels(path: Path) -> tuple[str, ...]:
+def read_labels(path: Path, note: Callable[[str], None] | None = None) -> tuple[str, ...]:
     """Read names from lines of text, from JSON, or from a CSV file with a header or one row. Raises ModelError."""
     data = plain_bytes(path, "a text file with one name per line")
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     try:
-        labels = _parsed(
-            data.decode("utf-16" if is_utf16 else "utf-8-sig"), is_table=path.suffix.lower() in (".csv", ".tsv")
-        )
-    except UnicodeDecodeError:
-        raise ModelError("is not text in UTF-8", str(path), "save it as UTF-8, with one name per line") from None
+        labels = _parsed(decode_text(data, note), is_table=path.suffix.lower() in (".csv", ".tsv"))
+    except UnicodeError as error:
+        raise ModelError(str(error), str(path), f"{SAVE_AS_UTF8}, with one name per line") from None
     except (ValueError, csv.Error) as error:
         raise ModelError(str(error), str(path), "number the lines from 0 in one column, as in 0,NAME") from None
     if not labels:

@@ -45,7 +45,10 @@ def find_classes(
 
     Labels come from `file`, or else from the metadata of `model`. Raises ModelError if those of `file` do not fit.
     """
-    labels = read_labels(file) if file else labels_in_metadata(model) if model else ()
+    if file:
+        labels = read_labels(file, lambda what: note(f"{file.name} {what}"))
+    else:
+        labels = labels_in_metadata(model) if model else ()
     if labels:
         if found := _fitted(graph, labels, detected):
             return found

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.decoding import UTF8, UTF16, find_encoding, read_piece
 from gossamer.codegen._formats import _c_array, _keras
 from gossamer.codegen._formats.model_file import find_reader
 from gossamer.codegen.forests.trees import ForestError
@@ -45,10 +45,9 @@ def _is_network(path: Path, head: bytes) -> bool:
 
 
 def without_mark(data: bytes) -> bytes:
-    """Return text that begins with a byte order mark, as Windows tools save it, as plain UTF-8; other data as it is."""
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16", errors="replace").encode()
-    return data.removeprefix(codecs.BOM_UTF8)
+    """Return Unicode text as UTF-8 without a byte order mark. Other data may be binary, and stays as it is."""
+    encoding = find_encoding(data)
+    return data.decode(encoding).encode() if encoding in (UTF8, UTF16) else data
 
 
 def library_of(data: bytes, where: str) -> str:
@@ -69,7 +68,7 @@ def _head(path: Path) -> bytes:
     try:
         if path.is_file():
             with path.open("rb") as file:
-                return file.read(_HEAD_BYTES)
+                return read_piece(file, _HEAD_BYTES)
     except OSError:
         pass
     return b""

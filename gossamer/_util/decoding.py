@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import IO, Final
 
 UTF8: Final = "utf-8-sig"  # This codec drops a byte order mark if there is one.
 UTF16: Final = "utf-16"
 WINDOWS: Final = "cp1252"
 SAVE_AS_UTF8: Final = "save it as UTF-8"
+READ_AS_WINDOWS: Final = "is not UTF-8 text: read as Windows-1252"  # It may be another code page, such as Polish.
 _CODECS: Final = {"utf_8": UTF8, "utf_16": UTF16, "cp1252": WINDOWS}  # The keys are charset_normalizer's names.
 _EXTRA_BYTES_MAX: Final = 1 << 14
 
@@ -22,10 +24,12 @@ def find_encoding(content: bytes) -> str | None:
     return None if match is None else _CODECS[match.encoding]
 
 
-def decode_text(content: bytes) -> str:
+def decode_text(content: bytes, note: Callable[[str], None] | None = None) -> str:
     """Return a file's text without a byte order mark. Raises UnicodeError if it has no known encoding."""
     if (encoding := find_encoding(content)) is None:
         raise UnicodeError("is not UTF-8 text")
+    if note and encoding == WINDOWS:
+        note(READ_AS_WINDOWS)
     return content.decode(encoding)
 
 

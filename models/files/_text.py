@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Final
 
-from gossamer._util.decoding import SAVE_AS_UTF8, UTF8, WINDOWS, find_encoding, read_piece
+from gossamer._util.decoding import READ_AS_WINDOWS, SAVE_AS_UTF8, UTF8, WINDOWS, find_encoding, read_piece
 from gossamer._util.files import split_name
 from gossamer.experiment import WORKBOOK_FIX
 from gossamer.models.files._bytes import open_unpacked
@@ -76,7 +76,7 @@ def _encoding_of(piece: bytes, is_log: bool, findings: Findings) -> str:
         findings.note("is not UTF-8 text throughout: the other bytes are taken for a serial port's noise")
         return UTF8
     if encoding == WINDOWS:
-        findings.note("is not UTF-8 text: read as Windows-1252")
+        findings.note(READ_AS_WINDOWS)
     return encoding or UTF8
 
 

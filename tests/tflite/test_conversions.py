@@ -92,6 +92,7 @@ def test_any_label_survives_the_compiler(tmp_path):
         ("labels.txt", "cat\nbig dog\nKäse".encode()),
         ("notepad.txt", "cat\r\nbig dog \r\nKäse\r\n\r\n".encode("utf-8-sig")),
         ("powershell.txt", "cat\r\nbig dog\r\nKäse\r\n".encode("utf-16")),
+        ("excel.txt", "cat\r\nbig dog\r\nKäse\r\n".encode("cp1252")),
         ("numbered.txt", "0 cat\n2 Käse\n1 big dog\n".encode()),
         ("list.json", b'["cat", "big dog", "K\\u00e4se"]'),
         ("config.json", '{"id2label": {"1": "big dog", "0": "cat", "2": "Käse"}}'.encode()),
@@ -107,12 +108,19 @@ def test_files_of_labels(name, data, tmp_path):
 
 @pytest.mark.parametrize(
     ("data", "expected"),
-    [(b"", "no list"), (b"a\n\nb", "class 1 is empty"), (b"K\xe4se", "UTF-8"), (b'{"1": "a", "5": "b"}', "no list")],
+    [(b"", "no list"), (b"a\n\nb", "class 1 is empty"), (b"K\x81se", "UTF-8"), (b'{"1": "a", "5": "b"}', "no list")],
 )
 def test_unusable_labels(data, expected, tmp_path):
     (tmp_path / "labels.txt").write_bytes(data)
     with pytest.raises(ModelError, match=expected):
         read_labels(tmp_path / "labels.txt")
+
+
+def test_a_note_names_the_encoding_of_labels_that_are_not_unicode(tmp_path):
+    (tmp_path / "excel.txt").write_bytes("\n".join(NAMES).encode("cp1252"))
+    notes = []
+    assert find_classes(relu(), None, tmp_path / "excel.txt", notes.append).labels == NAMES
+    assert len(notes) == 1 and "excel.txt" in notes[0] and "Windows-1252" in notes[0]
 
 
 def test_labels_come_from_the_metadata_if_they_fit(tmp_path):

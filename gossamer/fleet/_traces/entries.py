@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Final
 
+from gossamer._util.decoding import SAVE_AS_UTF8, decode_text
 from gossamer.errors import RunError
 from gossamer.models.files import BYTES_MAX, open_unpacked
 
@@ -77,9 +78,8 @@ class Entry:
             raise RunError("is encrypted or compressed in an unknown way", str(self), "unpack the zip file") from error
 
     def read_text(self) -> str:
-        """Return a small text file, in UTF-8, UTF-16 or Windows' encoding. Raises RunError."""
-        content = self.read()
+        """Return the text of a small file. Raises RunError."""
         try:
-            return content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-        except UnicodeDecodeError:
-            return content.decode("cp1252", "replace")
+            return decode_text(self.read())
+        except UnicodeError as error:
+            raise RunError(str(error), str(self), SAVE_AS_UTF8) from None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Container, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
@@ -24,10 +23,9 @@ from gossamer.fleet._traces.folders import data_files
 from gossamer.fleet._traces.rows import Rows, blank_rows
 from gossamer.fleet._traces.targets import full_rows
 from gossamer.models import Dataset
-from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, read_noting
+from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, first_cells, read_noting
 from gossamer.spec._fronts.rows import row_readings
 
-_HEADER_LETTERS: Final = 1 << 16
 _COUNTS_MAX: Final = 32767
 _SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
 _FILE_OPTIONS: Final = ("test_file", "labels_file", "test_labels_file")
@@ -56,10 +54,8 @@ def wanted_columns(fleet: Fleet) -> tuple[str, int]:
 
 
 def has_class_columns(path: Path, classes: Sequence[str]) -> bool:
-    """Tell whether a table's first line names a column after each class."""
-    with path.open(encoding="utf-8-sig", errors="replace") as file:
-        cells = re.split(r"[,;\t]", file.readline(_HEADER_LETTERS))
-    return set(classes) <= {cell.strip().strip('"') for cell in cells}
+    """Tell whether a table's header names a column after each class."""
+    return set(classes) <= first_cells(path).keys()
 
 
 def read_sample_files(

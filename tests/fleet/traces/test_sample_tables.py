@@ -179,6 +179,14 @@ def test_columns_that_are_named_after_the_classes_are_labels_whatever_channels_a
     assert trace.said[trace.said != NOBODY].tolist() == [CLASSES[row] for row in taught_rows]
 
 
+def test_columns_that_are_named_after_the_classes_are_found_in_utf_16(tmp_path):
+    text = table("{ms},{x},{hot}", "ms,x,y,z,a,b,c\n")
+    fleet = load_fleet(write_files(tmp_path, {"0.csv": text}, FLEET), ['fleet.traces.channels=["x", "y", "z"]'])
+    next(tmp_path.rglob("0.csv")).write_text(text, "utf-16")
+    (trace,) = read_recordings(fleet, None, lambda _: None).values()
+    assert np.count_nonzero(trace.said != NOBODY) == 24
+
+
 def test_boards_that_take_rows_need_no_application_and_a_split_fleet_is_warned_of(tmp_path, capfd):
     text = table("{x},{label}", "x,y,z,label\n")
     file = write_files(tmp_path, {"0.csv": text, "1.csv": text}, FLEET)
