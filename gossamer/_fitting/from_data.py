@@ -40,6 +40,17 @@ _STRETCHES: Final = 20  # into which a table of overlapping windows is cut
 _ROWS_COMPARED, _CHANGES_MIN = 32, 8
 _FEATURE_MAX: Final = 100
 _ROWS_OUTLINED: Final = 5000
+_FOR_QUANTITY: Final = 'use `gossamer study` with train.task = "regression"'
+_REMEDIES: Final = files.Remedies(
+    label_place="with --set data.label=NAME",
+    or_class_columns="",
+    or_file_names="; if each file holds one class, add --set data.label=filename",
+    for_fractional_labels=_FOR_QUANTITY,
+    for_many_labels=f" For measured values, {_FOR_QUANTITY}",
+    for_rare_labels=_FOR_QUANTITY,
+    for_label_kind=f"for classes, add --set train.task=classification; for a quantity, {_FOR_QUANTITY}",
+    for_several_classes="",
+)
 
 
 class _Loader(OtherLoader):
@@ -51,8 +62,8 @@ class _Loader(OtherLoader):
         tables = self._tables()
         self._override(tables, overrides)
         for key in self._set:
-            if key[0] != "data" and key != ("model", "input"):
-                self._note(key, "has no effect on the search", "only data.* and model.input can be set")
+            if key[0] != "data" and key not in (("model", "input"), ("train", "task")):
+                self._note(key, "has no effect on the search", "only data.*, model.input and train.task can be set")
         if isinstance(data := tables.get("data"), dict) and "group" in data:
             data.setdefault("partition", "groups")
         if (task := _option(tables, "train", "task")) not in (None, "classification"):
@@ -87,7 +98,11 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
     if any(_option(tables, "train", key) is not None for key in PRIVATE_OPTIONS):
         what = "asks for private training, but a search trains without noise, and publishes outlines of its samples"
         raise GossamerError(what, str(source), "search on a file of public samples")
-    dataset, problems = files.read(data) if data.set is None else (models.load(data.set), [])
+    if data.set is None:
+        findings = files.Findings(data.files[0], remedies=_REMEDIES, is_task_open=not _option(tables, "train", "task"))
+        dataset, problems = files.read_noting(findings, data)
+    else:
+        dataset, problems = models.load(data.set), []
     if problems or dataset is None:
         raise ExperimentError(problems)
     for note in dataset.notes:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from gossamer._starters import STARTS, begin
 from gossamer._util.details import Detail, printer
 from gossamer._util.files import bundled
-from gossamer.cli._new_label import ask_label
+from gossamer.cli._new_label import ask_kind, ask_label
 from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
 from gossamer.cli._new_tables import learn_tables
@@ -25,10 +25,10 @@ from gossamer.fleet._new.signals import Plan, Request, Signals, make_plan, read_
 from gossamer.fleet._new.tables import (
     BoardTables,
     LabelChoice,
+    LabelKindError,
+    UnnamedLabelError,
     deal,
     example_tables,
-    find_tables,
-    labels_beside,
     read_tables,
     specimen_warnings,
 )
@@ -89,15 +89,13 @@ def new(
                 say(line)
             print_next(made[1])
             return
-    plan, tables, request, guess = _read_asking(kind, files, request, taken_as, specimen)
+    plan, tables, request = _read_asking(kind, files, request, taken_as, specimen)
     if signal_option and plan is None:
         fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
         raise RunError("applies only to recordings of a signal", signal_option, fix)
     if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
             tables = _tables_for(kind, files, request, "classes", None)
-            if guess and tables and tables.samples.guessed_label:
-                guess = replace(guess, guess=tables.samples.guessed_label)
             plan = None
             print(
                 "note: each row is taken for a sample, as no class moves and windows did badly; --as states uses them"
@@ -120,8 +118,6 @@ def new(
         say(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
-    if guess:
-        print(guess.warning())
     print_next(commands)
 
 
@@ -134,51 +130,36 @@ def _announce(folder: Path, kind: str, say: Callable[[str], None]) -> None:
 
 
 class _Data(NamedTuple):
-    """What the files hold. `request` has the label that the user chose, and `guess` one that nobody has confirmed."""
+    """What the files hold. `request` has the label that the user chose."""
 
     plan: Plan | None
     tables: BoardTables | None
     request: Request
-    guess: LabelChoice | None
 
 
 def _read_asking(
     kind: str, files: Sequence[Path], request: Request, taken_as: str | None, specimen: str | None
 ) -> _Data:
-    """Read the files before anything is written, and ask once if the label is a guess. Raises GossamerError."""
+    """Read the files before anything is written. On a terminal, ask for what they leave open. Raises GossamerError."""
     notes: list[str] = []
-    tables, failure, choice = None, None, None
-    if signals := _signals_for(kind, files, request, notes):
-        choice = LabelChoice(signals.files, signals.guessed_label) if signals.guessed_label is not None else None
-    else:
-        try:
-            tables = _tables_for(kind, files, request, taken_as, specimen)  # This names a file that cannot be read.
-        except GossamerError as error:
-            failure = error
-        if files and kind in STARTS and STARTS[kind].takes_tables:
-            choice = _choice_in_tables(files, request.label, tables)
-    answer = ask_label(choice) if choice and request.label is None else None
-    if answer:
-        return _read_asking(kind, files, replace(request, label=answer), taken_as, specimen)
+    try:
+        signals = _signals_for(kind, files, request, notes)
+        tables = None if signals else _tables_for(kind, files, request, taken_as, specimen)
+    except UnnamedLabelError as error:
+        if (label := ask_label(LabelChoice(error.files))) is None:
+            raise
+        return _read_asking(kind, files, replace(request, label=label), taken_as, specimen)
+    except LabelKindError as error:
+        if (taken_as := ask_kind(error.problems[0].what)) is None:
+            raise
+        return _read_asking(kind, files, replace(request, kind="rows"), taken_as, specimen)
+    except GossamerError:
+        for note in notes:
+            print(note)
+        raise
     for note in notes:
         print(note)
-    if failure:
-        raise failure
-    return _Data(make_plan(signals, request) if signals else None, tables, request, choice if answer is None else None)
-
-
-def _choice_in_tables(files: Sequence[Path], label: str | None, tables: BoardTables | None) -> LabelChoice | None:
-    """Return the choice of a label if that was guessed, or if no `tables` could be read and none is stated."""
-    if tables and tables.samples.guessed_label is None:
-        return None
-    with suppress(GossamerError, OSError):  # Reading has said why.
-        if found := find_tables(files, label, [])[0]:
-            choice = LabelChoice(found, tables.samples.guessed_label if tables else None)
-            if tables or not (
-                labels_beside(found[0], label) or "label" in (one[1].lower() for one in choice.columns())
-            ):
-                return choice
-    return None
+    return _Data(make_plan(signals, request) if signals else None, tables, request)
 
 
 def _signals_for(kind: str, files: Sequence[Path], request: Request, notes: list[str]) -> Signals | None:

@@ -42,11 +42,11 @@ from gossamer.models.files._finding import (
     refuse_sensors,
     without_projects,
 )
-from gossamer.models.files._findings import Findings, LeftOut, UnreadableError
+from gossamer.models.files._findings import Findings, LabelKind, LeftOut, UnreadableError
 from gossamer.models.files._images import read_idx
 from gossamer.models.files._layout import with_file_groups, with_newest_held_out
 from gossamer.models.files._leaf import read_leaf
-from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles
+from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles, units
 from gossamer.models.files._meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
 from gossamer.models.files._meaning.headers import MS_PER
 from gossamer.models.files._meaning.layouts import FILENAME, FOLDERNAME
@@ -56,7 +56,7 @@ from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, num
 from gossamer.models.files._overview import first_columns, is_empty, later_cells
 from gossamer.models.files._parquet import parquet_table
 from gossamer.models.files._pictures import PictureError, as_shown, is_picture, opened_picture, pixels_of
-from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant
+from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant, no_label_among
 from gossamer.models.files._remedies import Remedies
 from gossamer.models.files._several import read_several
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
@@ -80,6 +80,7 @@ __all__ = [
     "Cells",
     "Findings",
     "IntegerCells",
+    "LabelKind",
     "LeftOut",
     "Mark",
     "Order",
@@ -126,6 +127,7 @@ __all__ = [
     "layouts",
     "marks",
     "meant",
+    "no_label_among",
     "number",
     "numbers",
     "open_unpacked",
@@ -135,6 +137,7 @@ __all__ = [
     "places_of",
     "read",
     "read_export",
+    "read_noting",
     "refuse_sensors",
     "roles",
     "seconds_of_day",
@@ -142,6 +145,7 @@ __all__ = [
     "spread_of",
     "start_of",
     "too_large",
+    "units",
     "unix_time",
     "without_projects",
 ]
@@ -171,6 +175,8 @@ def read(
     task: TaskDefinition | None = None,
     inputs: int | None = None,
     public: HoldOut | None = None,
+    *,
+    is_task_open: bool = False,
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read the files of [data] and check every sample.
 
@@ -178,11 +184,12 @@ def read(
     `task` says what the labels are; without one, they are classes.
     `inputs` is the number of features that the model takes, which decides whether an ID is one of them.
     `public` finds the only samples to which a private run may fit anything.
+    `is_task_open` says that the labels are classes only by default, so that numbers which may be none are refused.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    return read_noting(Findings(str(Path(data.files[0]))), data, room, task, inputs, public)
+    return read_noting(Findings(str(Path(data.files[0])), is_task_open=is_task_open), data, room, task, inputs, public)
 
 
 def read_noting(

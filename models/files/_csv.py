@@ -25,7 +25,7 @@ from gossamer.models.files._dates import is_moment, time_direction
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._monitor import Capture, as_capture
 from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
-from gossamer.models.files._raw import Columns, Labels, Raw, Request, find_column, label_names
+from gossamer.models.files._raw import Columns, Labels, Raw, Request, label_names
 from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._text import Text, find_text, start_of
 
@@ -63,9 +63,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
             findings.note(note)
         words = sheet.words()
         dates = [name for name in words if sheet.head[name] and is_moment(sheet.head[name][0])]
-        if labels is Labels.CLASSES and _may_end_with_classes(sheet, data, words, dates):
-            labels = Labels.ELSEWHERE
-        columns = Columns.of(sheet.names, data, findings, words, labels=labels, dates=dates)
+        columns = Columns.of(sheet.names, data, findings, words, labels=labels)
         mark = _mark(sheet, columns, data, findings)
         lines = content.count(b"\n") or content.count(b"\r")
         table = _Table(sheet, columns, mark, findings)
@@ -138,24 +136,6 @@ def _whole_rows(sheet: Sheet, is_capture: bool, findings: Findings, where: str) 
         findings.note(f"left out a last row that was cut off, which is {where}line {odd[0][0]}")
     else:
         yield from odd
-
-
-def _may_end_with_classes(sheet: Sheet, data: DataSection, words: Sequence[str], dates: Sequence[str]) -> bool:
-    """Tell whether a table has no column of labels, but its first rows end in a single 1 among zeros."""
-    if label_names(data) != ("label",) or data.features or find_column("label", sheet.names):
-        return False
-    if len(words) == 1 and not dates and any(sheet.head[words[0]]):
-        return False  # This column is taken for the labels.
-    columns = [cells for name, cells in sheet.head.items() if name not in (*words, data.split, data.group)]
-    ones = np.zeros(min(map(len, columns), default=0))
-    for count, cells in enumerate(reversed(columns[1:]), 1):
-        marks = np.array([number(cell.replace(",", "."), ".") for cell in cells[: len(ones)]], np.float64)
-        if not np.isin(marks[~np.isnan(marks)], (0, 1)).all():
-            return False
-        ones += marks
-        if count > 1 and (ones[~np.isnan(ones)] == 1).all():
-            return True
-    return False
 
 
 def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings) -> Mark:

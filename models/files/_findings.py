@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Self
 
 from gossamer.errors import Problem
@@ -26,6 +27,14 @@ class LeftOut(str):
         return note
 
 
+class LabelKind(Enum):
+    """What the labels of a table are."""
+
+    CLASSES = auto()
+    QUANTITY = auto()
+    DOUBTFUL = auto()  # Whole numbers that could be either.
+
+
 @dataclass
 class Findings:
     """Hold what is wrong with one file; rows are called by `unit` and the numbers in `rows`, as people find them there.
@@ -45,8 +54,9 @@ class Findings:
     is_new_project: bool = False  # No experiment file relies on how earlier releases read these tables.
     _said: list[tuple[str, str | None]] = field(default_factory=list)
     _found: dict[tuple[str, str | None], dict[str, list[int]]] = field(default_factory=dict)
-    empty_columns: Collection[str] = ()  # They are neither features nor guessed to be the label.
-    guessed_label: str | None = None  # The text column that gave the classes, or empty if the paths did.
+    empty_columns: Collection[str] = ()  # They are no features.
+    is_task_open: bool = False  # Nobody has said whether the labels are classes, so the reader checks that.
+    label_kind: LabelKind = LabelKind.CLASSES  # The result of that check.
 
     def say(self, what: str, mend: str | None = None) -> None:
         """Note what is wrong with the file as a whole."""
@@ -78,6 +88,7 @@ class Findings:
             empty_columns=self.empty_columns,
             may_drop_garbled=self.may_drop_garbled,
             is_new_project=self.is_new_project,
+            is_task_open=self.is_task_open,
         )
 
     def adopt(self, other: Findings) -> None:

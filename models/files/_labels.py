@@ -21,6 +21,7 @@ CLASSES_MAX: Final = 256  # a label is a byte
 CLASS_MIN: Final = 2  # a sample to learn from and one to test with
 _STRAY_SHARE: Final = 0.025
 _NAMED: Final = 8
+SINGLES_MAX: Final = 8  # More numbers that occur only once are measured values.
 _WHOLE: Final = re.compile(r"([+-]?\d{1,9})(?:[.,]0*)?", re.ASCII)
 _EXPONENTIAL: Final = re.compile(r"[+-]?\d\.\d+[eE][+-]\d+", re.ASCII)
 _NUMBER: Final = re.compile(r"[+-]?\d*[.,]?\d+(?:[eE][+-]?\d+)?", re.ASCII)
@@ -71,12 +72,19 @@ def _plain(value: Any) -> int | str:
         return str(value)
 
 
+def label_numbers(labels: Sequence[Any]) -> NDArray[np.float64]:
+    """Return the labels [n] as numbers, with NaN for words and missing values."""
+    words = {value: str(_plain(value)) for value in set(labels)}
+    numbers = {value: float(word.replace(",", ".")) for value, word in words.items() if _NUMBER.fullmatch(word)}
+    return np.array([numbers.get(value, np.nan) for value in labels], np.float64)
+
+
 def stray_rows(labels: Sequence[Any], is_complete: NDArray[np.bool_]) -> list[int]:
     """Return the complete rows whose label no other has, if they are so few that they look like slips."""
     plain = {value: _plain(value) for value in set(compress(labels, is_complete))}
     counts = Counter(plain[value] for value in compress(labels, is_complete))
     single = {label for label, count in counts.items() if count < CLASS_MIN}
-    is_measured = len(single) > _NAMED and all(_NUMBER.fullmatch(str(label)) for label in single)
+    is_measured = len(single) > SINGLES_MAX and all(_NUMBER.fullmatch(str(label)) for label in single)
     if is_measured or not 0 < len(single) <= _STRAY_SHARE * counts.total() or len(counts) - len(single) < 2:
         return []
     return [row for row in np.flatnonzero(is_complete).tolist() if plain[labels[row]] in single]
@@ -115,17 +123,19 @@ def _check_counts(y: Sequence[int], names: Sequence[Any], data: DataSection, fin
         findings.say("all samples have the same label: there is nothing to learn", "add samples of another class")
     elif absent and data.classes is not None:
         findings.say(f"has no sample of class {_shown(absent)}", "take it out of data.classes")
-    few = [(name, count) for name, count in zip(names, counts, strict=True) if 0 < count < CLASS_MIN]
-    if len(few) > _NAMED and all(_NUMBER.fullmatch(str(name)) for name, _ in few):
+    few = [name for name, count in zip(names, counts, strict=True) if 0 < count < CLASS_MIN]
+    are_numbers = all(_NUMBER.fullmatch(str(name)) for name in few)
+    if len(few) > SINGLES_MAX and are_numbers:
         what = (
             f"has {sum(map(bool, counts)):,} different labels, {len(few):,} of them only once, "
             "so they look like measured values"
         )
         findings.say(what, f"{findings.remedies.for_rare_labels}, or group the values into a few classes")
-        return
-    for name, count in few[:_NAMED]:
-        what = f"has {count} sample of class {name!r}: too few to learn from and to test with"
-        findings.say(what, f"give each class {CLASS_MIN} or more, or leave it out")
+    elif few:
+        which = f"class {few[0]!r}" if len(few) == 1 else f"each of the classes {_shown(few)}"
+        mend = f"give each class {CLASS_MIN} or more, or leave it out"
+        mend += f".{findings.remedies.for_many_labels}" if are_numbers and findings.remedies.for_many_labels else ""
+        findings.say(f"has 1 sample of {which}: too few to learn from and to test with", mend)
 
 
 def _shown(names: Sequence[Any]) -> str:

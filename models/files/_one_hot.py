@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
 from gossamer.models.files._findings import Findings, UnreadableError
-from gossamer.models.files._raw import Raw, bare, meant
+from gossamer.models.files._raw import Raw
 
 
 def with_named_classes(raw: Raw, data: DataSection, findings: Findings) -> Raw:
@@ -25,28 +25,6 @@ def with_named_classes(raw: Raw, data: DataSection, findings: Findings) -> Raw:
     if wrong:
         raise UnreadableError
     return _with_classes(replace(raw, targets={}), marks, columns, data, findings)
-
-
-def with_trailing_classes(raw: Raw, is_complete: NDArray[np.bool_], data: DataSection, findings: Findings) -> Raw:
-    """Take the last features as classes, in a table without a column of labels. Raises: UnreadableError.
-
-    This needs the rows of all files, because a single board may lack a class.
-    """
-    x, names = raw.x[is_complete], [bare(column) for column in raw.columns]
-    marked = np.zeros(len(x))
-    for first in range(len(names) - 1, 0, -1):
-        marked += x[:, first]
-        if (marked == 1).all() and first < len(names) - 1 and _is_one_hot(x[:, first:]).all():
-            findings.note(
-                f"there is no column 'label', so columns {names[first]!r} to {names[-1]!r} are taken as "
-                "one column per class"
-            )
-            features = replace(raw, x=raw.x[:, :first], columns=raw.columns[:first])
-            return _with_classes(features, raw.x[:, first:], names[first:], data, findings)
-    remedies = findings.remedies
-    fix = f"{meant('label', names)}; name the column of the classes {remedies.label_place}{remedies.or_class_columns}"
-    findings.say_missing("label", "label", fix.replace("?; name", "? Otherwise name"))
-    raise UnreadableError
 
 
 def _is_one_hot(marks: NDArray[np.float64]) -> NDArray[np.bool_]:

@@ -20,6 +20,7 @@ from gossamer.experiment import DataSection
 from gossamer.models.files._findings import Findings, LeftOut, UnreadableError
 
 _LABEL: Final = "label"  # what data.label is if nothing is said
+_NAMES_AT_ENDS: Final = 12
 WORDS: Final = "holds no numbers"
 _ESCAPED: Final = re.compile(r""" '.*\\.*' | ".*" """, re.VERBOSE)  # This is the `repr` of an unusual name.
 NAMELESS: Final = re.compile(r"|Unnamed: \d+|__index_level_\d+__")  # the latter are pandas' names for it
@@ -113,34 +114,24 @@ class Columns:
         findings: Findings,
         words: Sequence[str] = (),
         labels: Labels = Labels.CLASSES,
-        dates: Sequence[str] = (),
     ) -> Columns:
         """Choose among the columns of a table, of which `words` hold no numbers.
 
-        `dates` are those of the words that hold dates or times. Several columns of labels become targets.
+        Several columns of labels become targets.
         Names are taken whatever their case. Raises: UnreadableError where one is missing or stands there twice.
         """
         for name, count in sorted(Counter(names).items()):
             if name and count > 1:
                 findings.say(f"column {name!r} appears {count} times", "give each column a unique name")
-        no_texts = {*dates, *findings.empty_columns}
-        texts = [name for name in words if name not in no_texts and findings.choices.get(name, True)]
 
         def column_of(option: str, asked: str | None) -> str | None:
             found = None if asked is None else find_column(asked, names)
             if asked is None or found is not None or (option, asked, labels) == ("label", _LABEL, Labels.UNUSED):
                 return found
-            is_guess = len(texts) == 1 and not isinstance(data.label, tuple)
-            is_guess = is_guess and (asked == _LABEL or "".join(names).isdecimal())
-            if (option, labels) == ("label", Labels.CLASSES) and is_guess:
-                what = f"there is no column {asked!r}, so the labels are taken from the text column {texts[0]!r}"
-                if not findings.is_new_project:  # That asks, or warns.
-                    findings.note(f"{what}; {findings.remedies.option('label')} names another")
-                findings.guessed_label = texts[0]
-                return texts[0]
-            is_several = (option, asked, labels) == ("label", _LABEL, Labels.CLASSES) and len(data.file or ()) > 1
-            hint = findings.remedies.or_file_names if is_several else ""
-            findings.say_missing(asked, option, f"{meant(asked, names)}{hint}".replace("?; if", "? If"))
+            if (option, asked) == ("label", _LABEL):
+                _say_unnamed_label(names, data, labels, findings)
+            else:
+                findings.say_missing(asked, option, meant(asked, names))
             return None
 
         wanted = () if labels is Labels.ELSEWHERE else label_names(data)
@@ -177,6 +168,21 @@ class Columns:
         if labels is Labels.CLASSES and len(answers) == 1:
             return cls(tuple(features), answers[0], part, group, unused)
         return cls(tuple(features), None, part, group, unused, () if labels is Labels.UNUSED else tuple(answers))
+
+
+def _say_unnamed_label(names: Sequence[str], data: DataSection, labels: Labels, findings: Findings) -> None:
+    """List the columns, and name the option that chooses the label among them."""
+    remedies = findings.remedies
+    mend = f"name the one to learn {remedies.label_place}"
+    if labels is Labels.CLASSES:
+        mend += remedies.or_class_columns + (remedies.or_file_names if len(data.file or ()) > 1 else "")
+    findings.missing_columns.add(_LABEL)
+    findings.say(no_label_among(names), mend)
+
+
+def no_label_among(names: Sequence[str]) -> str:
+    """Say that a table with these columns does not name its label."""
+    return f"there is no column {_LABEL!r} among {_listing(names)}"
 
 
 def find_column(asked: str, names: Sequence[str]) -> str | None:
@@ -220,5 +226,12 @@ def meant(name: str, names: Sequence[str]) -> str:
     """Suggest the column that a name may have meant."""
     if near := get_close_matches(name, names, 1):
         return f"did you mean {near[0]!r}?"
-    shown = ", ".join(map(repr, names[:12]))
-    return f"it has {shown}{', ...' if len(names) > 12 else ''}"
+    return f"it has {_listing(names)}"
+
+
+def _listing(names: Sequence[str]) -> str:
+    """List columns. Of a wide table, only both ends are shown, where its label usually is."""
+    shown = [repr(name) for name in names if name]
+    if len(shown) > 2 * _NAMES_AT_ENDS:
+        shown[_NAMES_AT_ENDS:-_NAMES_AT_ENDS] = ["..."]
+    return ", ".join(shown)

@@ -24,6 +24,7 @@ class Remedies:
     for_fractional_labels: str = 'set train.task = "regression"'
     for_many_labels: str = ' For measured values, set train.task = "regression"'
     for_rare_labels: str = 'set train.task = "regression"'
+    for_label_kind: str = 'set train.task to "regression" for a quantity, or to "classification" for classes'
     for_several_classes: str = '; otherwise set train.task to "multi_label" or "regression"'
     for_decimal_mark: str = "set {option} = {first} for the former, or {second} for the latter"
 

@@ -22,10 +22,12 @@ from gossamer.models.files._labels import stray_rows
 from gossamer.models.files._meaning.clocks import ROWS_MIN
 from gossamer.models.files._meaning.evidence import Summary
 from gossamer.models.files._meaning.headers import is_bookkeeping_name
+from gossamer.models.files._meaning.kinds import check_kind
 from gossamer.models.files._meaning.layouts import FILENAME, PATH_LABEL, checked_classes, named_classes
 from gossamer.models.files._meaning.roles import may_have_labels
-from gossamer.models.files._one_hot import with_named_classes, with_trailing_classes
-from gossamer.models.files._raw import Labels, Raw, Request, label_names
+from gossamer.models.files._meaning.units import unit_problem
+from gossamer.models.files._one_hot import with_named_classes
+from gossamer.models.files._raw import Labels, Raw, Request, bare, label_names
 from gossamer.models.files._several import read_several
 from gossamer.models.files._suspects import series_of, without_counts, without_ids
 
@@ -45,6 +47,16 @@ def read_tables(
     contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels, inputs: int | None
 ) -> Raw:
     """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
+    raw = _read_labelled(contents, data, findings, labels, inputs)
+    if raw.files is not None and not (raw.nested or findings):
+        _check_units(raw, data, findings)
+    return raw
+
+
+def _read_labelled(
+    contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels, inputs: int | None
+) -> Raw:
+    """Read the tables with their column of labels, or else with a class per file. Raises: UnreadableError."""
     label = ",".join(label_names(data))
     is_asked = PATH_LABEL.fullmatch(label) is not None
     try:
@@ -78,7 +90,6 @@ def read_tables(
     summary = _summary(raw, len(names), trusts_names=is_asked or not is_new) if is_open else None
     checked, note = checked_classes(data.files, names, summary, findings.remedies.option("label"))
     again.note(f"the tables have no labels, so {note}")
-    again.guessed_label = None if is_asked else ""
     findings.adopt(again)
     return replace(raw, y=[checked[file] for file in raw.file_numbers])
 
@@ -123,8 +134,6 @@ def _read(
 
     raw = read_several(range(count), data, findings, read)
     is_complete = ~np.concatenate([own.rows for own in gaps])
-    if labels is Labels.CLASSES and len(raw.x) and not len(raw.y):
-        raw = with_trailing_classes(raw, is_complete, data, findings)
     if raw.class_names and (data.label_files or isinstance(data.label, tuple)):
         findings.note(Confirmation(f"the labels have one column per class, for {len(raw.class_names)} classes"))
     if raw.guessed and not raw.nested and inputs is not None:
@@ -134,6 +143,8 @@ def _read(
     if not is_complete.all():
         _note_gaps(gaps, _place(raw, int(is_complete.argmin()), data, findings), findings)
     if len(raw.y) == len(raw.x) and not (data.classes or raw.class_names or raw.nested):
+        if findings.is_task_open and data.has_columns and not names:
+            check_kind(raw.y, raw.x, str(data.label), findings)
         strays = stray_rows(raw.y, is_complete)
         _note_strays(strays, raw, data, findings)
         is_complete[strays] = False
@@ -144,6 +155,16 @@ def _read(
         raw = replace(raw, dropped=len(dropped), first_dropped=_place(raw, dropped[0], data, findings))
     findings.rows = list(compress(findings.rows, is_complete))
     return _only(raw if raw.nested else without_counts(raw, findings), is_complete)
+
+
+def _check_units(raw: Raw, data: DataSection, findings: Findings) -> None:
+    """Refuse files of one accelerometer in two units. Raises: UnreadableError."""
+    ends = np.bincount(raw.file_numbers).cumsum()[:-1]
+    files = dict(zip(data.files, np.split(raw.x, ends), strict=False))
+    if problem := unit_problem(files, [bare(column) for column in raw.columns]):
+        findings.where = problem.where
+        findings.say(problem.what, problem.mend)
+        raise UnreadableError
 
 
 def _with_gaps_filled(raw: Raw) -> tuple[Raw, _Gaps]:

@@ -201,13 +201,13 @@ def test_a_column_of_row_names_is_listed_as_unnamed(tmp_path, monkeypatch):
     assert mentions(printed("new", "p", "--from", "arduino", "r.csv"), "left out 2 columns", "unnamed column 1, kind")
 
 
-def test_a_guessed_label_is_corrected_by_deleting_the_project(tmp_path, monkeypatch, capsys):
+def test_a_project_is_made_again_by_deleting_it(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     rows = [f"{at % 2 * 9 + at % 7},{at * 37 % 11},{'ab'[at % 2]}" for at in range(60)]
     Path("t.csv").write_text("\n".join(["x,y,kind", *rows]))
-    new = "new", "p", "--from", "arduino", "t.csv"
-    assert mentions(printed(*new), "guessed", "delete the project's folder", "--label")
-    printed(*new, "--label", "kind", code=2)
+    new = "new", "p", "--from", "arduino", "t.csv", "--label", "kind"
+    printed(*new)
+    printed(*new, code=2)
     assert mentions(capsys.readouterr().err, "already exists", "delete it", "another name")
 
 

@@ -161,7 +161,8 @@ def test_everything_wrong_with_a_table_is_told_at_once(own: Callable[..., Experi
     fill = "fill in or leave out these samples"
     numbers = "write numbers, or name the columns to use in data.features"
     assert problems(own('file = "bad.csv"')) == [
-        "has 1 sample of class 5: too few to learn from and to test with; give each class 2 or more, or leave it out",
+        "has 1 sample of class 5: too few to learn from and to test with; give each class 2 or more, or leave it out. "
+        'For measured values, set train.task = "regression"',
         f"column 'c': not a number in lines 3, 7; {numbers}",
         "2 cells, the table has 4 columns, in line 6; write a cell for each column",
         f"column 'a': no value in line 3; {fill}",
@@ -209,7 +210,7 @@ def test_what_is_wrong_elsewhere_hides_nothing(
             (),
             "label 'label' has 300 different values; allowed 256; did you name the right column in data.label?",
         ),
-        ("a,b,labels\n1,2,0\n", (), "there is no column 'label', which data.label names; did you mean 'labels'?"),
+        ("a,b,labels\n1,2,0\n", (), "there is no column 'label' among 'a', 'b', 'labels'; name the one to learn in"),
         ("a,a,label\n1,2,0\n", (), "column 'a' appears 2 times; give each column a unique name"),
         ("a,b,label\n", (), "has no samples; add rows"),
         ("", (), "is empty; write the column names in the first line"),
@@ -281,7 +282,7 @@ def test_npz_bytes_stay_bytes(own: Callable[..., Experiment], tmp_path: Path) ->
             {"x": np.zeros((4, 2)), "y": np.zeros(3, int)},
             "has 4 rows of features for 3 labels; give the same number of both",
         ),
-        ({"x": np.zeros((4, 2)), "y": np.array([0, 0, -1, 1])}, "has 1 sample of class -1: too few to learn"),
+        ({"x": np.zeros((4, 2)), "y": np.array([0, 0, -1, 1])}, "has 1 sample of each of the classes -1, 1: too few"),
         (
             {"x": np.array([[None, 1]] * 4), "y": np.zeros(4, int)},
             "array 'x' cannot be read: it holds Python objects; allowed numbers or words; write it with numpy.savez",

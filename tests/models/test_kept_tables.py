@@ -96,23 +96,17 @@ def test_one_column_per_class_gives_the_classes_their_names(tmp_path):
     assert mentions(refusal(tmp_path, files, label=("walk", "sit", "run")), "line 22", "multi_label")
 
 
-def test_trailing_classes_and_an_id_are_found_without_a_header_or_an_option(tmp_path):
+def test_columns_of_classes_and_an_id_need_no_header(tmp_path):
     lacking = "".join(f"{row + 50},1,2.5,0,{row % 2},{1 - row % 2}\n" for row in range(20))  # It has no class 0.
     files = {"0.csv": lacking, "1.csv": table("{id},{board},{noise},{hot}", header="")}
-    found, said = dealt(tmp_path, files, file="*.csv", partition="groups")
+    found, said = dealt(tmp_path, files, file="*.csv", partition="groups", label=("4", "5", "6"))
     assert found.dataset.y.tolist() == [2, 1] * 10 + CLASSES
     assert found.dataset.x[[0, 20]].tolist() == [[1, 2.5], [0, 0.5]]
-    assert mentions(said, "'4' to '6'", "per class") and mentions(said, "'1'", "ID", "left out")
-
-
-@pytest.mark.parametrize("form", ["Sunday {row},10:{row:02},{board},{noise},{hot}", "{board},{noise},{hot},"])
-def test_text_and_empty_columns_do_not_hide_trailing_classes(tmp_path, form):
-    header = "day,time,a,b,x,y,z\n" if "Sunday" in form else "a,b,x,y,z,\n"
-    assert dealt(tmp_path, {"t.csv": table(form, header=header)})[0].dataset.y.tolist() == CLASSES
+    assert mentions(said, "per class") and mentions(said, "'1'", "ID", "left out")
 
 
 def test_a_first_row_that_ends_in_0_and_1_is_no_header(tmp_path):
-    found, _ = dealt(tmp_path, {"t.csv": "5.1,3.5,0,1\n4.9,3.0,1,0\n" * 10}, layers=(2, 2))
+    found, _ = dealt(tmp_path, {"t.csv": "5.1,3.5,0,1\n4.9,3.0,1,0\n" * 10}, layers=(2, 2), label=("3", "4"))
     assert found.dataset.y.tolist() == [1, 0] * 10
 
 
@@ -145,7 +139,7 @@ def test_labels_that_do_not_belong_to_the_features_are_refused(tmp_path):
 def test_a_first_row_with_a_timestamp_is_a_sample(tmp_path):
     files = {"t.csv": table("2026-01-03T20:51:{row:02},{board},{noise},c{label}", header="").replace("c0", "rare", 1)}
     files["t.csv"] += "2026-01-03T20:52:00,0,1.5,rare\n"
-    assert len(dealt(tmp_path, files, layers=(2, 4))[0].dataset.y) == 21
+    assert len(dealt(tmp_path, files, layers=(2, 4), label="4")[0].dataset.y) == 21
     numbers = experiment(
         tmp_path, {"n.csv": table("3/1/2026 8:{row:02},{board},{noise},{label}", header="")}, label="4"
     )

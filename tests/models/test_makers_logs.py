@@ -53,7 +53,8 @@ def assert_all_rows(dataset, problems) -> None:
 )
 def test_a_capture_is_read_without_the_boards_other_messages(tmp_path, form):
     text = lines(form)
-    dataset, problems = reading_of(tmp_path, {"log.txt": [*text[:20], "rst:0x1 (POWERON)", "Wi-Fi is up", *text[20:]]})
+    files = {"log.txt": [*text[:20], "rst:0x1 (POWERON)", "Wi-Fi is up", *text[20:]]}
+    dataset, problems = reading_of(tmp_path, files, label="label" if "x" in form else "3")
     assert_all_rows(dataset, problems)
     assert any(mentions(note, "2 lines", "line 21") for note in dataset.notes)
 

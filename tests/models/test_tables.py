@@ -109,7 +109,7 @@ def test_codings(tmp_path, coding):
 
 
 def test_a_table_without_names(tmp_path):
-    dataset, found = load(tmp_path, CLEAN.partition("\n")[2])
+    dataset, found = load(tmp_path, CLEAN.partition("\n")[2], label="4")
     assert not found and (dataset.x == values()).all() and dataset.class_names == CLASSES
     assert mentions(dataset.notes[0], "column names", "'1' to '4'")
 

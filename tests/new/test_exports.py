@@ -91,7 +91,7 @@ def test_a_label_overrules_the_guess_at_sensors_with_a_note():
     [
         (["acc", "mag", "gravity"], "a,b,kind", "kind"),
         (["x", "y", "z"], "a,b,kind", "kind"),
-        (["x", "y"], "a,b,kind", None),
+        (["x", "y"], "a,b,label", None),
         (["x-axis", "y-axis", "z-axis"], "a,b", "filename"),
         (["x", "y"], "", "filename"),
     ],
@@ -99,13 +99,13 @@ def test_a_label_overrules_the_guess_at_sensors_with_a_note():
 def test_no_table_is_taken_for_a_sensor_or_for_labels_against_its_columns_or_the_option(names, header, label):
     for place, name in enumerate(names):
         rows = [
-            f"{n * 7 % 11 + place}.5,{n * 5 % 13}.5" + (f",{'pq'[n % 2]}" if "kind" in header else "")
+            f"{n * 7 % 11 + place}.5,{n * 5 % 13}.5" + (f",{'pq'[n % 2]}" if header.count(",") == 2 else "")
             for n in range(20)
         ]
         Path(f"{name}.csv").write_text("\n".join([header, *rows]).lstrip())
     samples = read_tables([Path()], label)
     assert samples.x.shape == (20 * len(names), 2)
-    assert samples.classes == (("p", "q") if "kind" in header else tuple(names))
+    assert samples.classes == (("p", "q") if header.count(",") == 2 else tuple(names))
 
 
 def test_a_label_in_a_table_wins_over_a_file_of_labels_beside_it():

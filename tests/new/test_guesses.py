@@ -35,7 +35,7 @@ def write(name: str, header: str, *columns) -> Path:
 
 def read_with(name: str, values):
     header = "" if name == "column_1" else f"{name},noise,label"
-    return read_tables([write("table.csv", header, values, NOISE, CLASSES)], None)
+    return read_tables([write("table.csv", header, values, NOISE, CLASSES)], None if header else "3")
 
 
 @pytest.mark.parametrize(
@@ -107,24 +107,6 @@ def test_a_pattern_needs_ten_rows_or_steps(rows, features):
 def test_a_kept_column_of_persons_chooses_no_boards():
     samples = read_tables([write("table.csv", "user,a,label", ROW % 2, NOISE, CLASSES)], None, ["+user"])
     assert samples.features == ("user", "a") and not samples.groups.any()
-
-
-@pytest.mark.parametrize(
-    ("header", "other", "classes"),
-    [
-        ("room,remarks", ["fine", "windy"] * 60, CLASSES),
-        ("room,Comment", ["fine", "windy"] * 60, ROW // 30),
-        ("room,unit", ["lux"] * 120, CLASSES),
-        ("room,photo", [f"p{row // 2 if row > 1 else -row - 1}" for row in ROW], CLASSES),
-    ],
-)
-def test_other_text_is_not_taken_for_the_class(header, other, classes):
-    samples = read_tables([write("table.csv", f"noise,{header}", NOISE, classes, other)], None)
-    assert samples.y.tolist() == (ROW // 30).tolist()
-
-
-def test_notes_are_the_classes_if_nothing_else_can_be():
-    assert read_tables([write("table.csv", "hz,note", NOISE, CLASSES)], None).classes == tuple("wxyz")
 
 
 @pytest.mark.parametrize(

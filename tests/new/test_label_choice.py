@@ -1,7 +1,6 @@
-"""`gossamer new` asks for the label on a terminal, and otherwise ends with a warning about its guess."""
+"""`gossamer new` asks for the label on a terminal, and otherwise lists the columns and refuses."""
 
 import io
-import shutil
 import sys
 from pathlib import Path
 
@@ -47,38 +46,33 @@ def new(monkeypatch, capsys):
 BOTH = ("stdin", "stdout")
 
 
-def before_next(said):
-    return said.partition("\nnext:")[0].splitlines()[-1]
-
-
 def header():
     return Path("p/data/test.csv").read_text().splitlines()[0]
 
 
 @pytest.mark.parametrize("terminals", [(), ("stdin",), ("stdout",)])
-def test_a_script_gets_the_guess_and_a_last_warning(new, terminals):
-    said, unread = new("soil.csv", typed="4\n", terminals=terminals)
-    assert unread == "4\n" and header() == "raw,noise,moisture,label"
-    assert mentions(before_next(said), "warning", "'site'", "--label", "raw, noise, moisture.", "--label site")
+def test_a_script_gets_the_columns_and_no_project(new, terminals):
+    said, unread = new("soil.csv", typed="4\n", terminals=terminals, code=2)
+    assert unread == "4\n" and not Path("p").exists() and len(said.splitlines()) == 1
+    assert mentions(said, "'site', 'raw', 'noise', 'moisture'", "--label")
 
 
 def test_a_job_in_the_background_is_not_asked(new, monkeypatch):
     monkeypatch.setattr(system, "is_in_background", lambda: True)
-    assert new("soil.csv", typed="4\n", terminals=BOTH)[1] == "4\n"
+    assert new("soil.csv", typed="4\n", terminals=BOTH, code=2)[1] == "4\n"
 
 
 @pytest.mark.parametrize("answer", ["4", " Moisture "])
 def test_a_terminal_is_asked_once(new, answer):
     said, unread = new("soil.csv", typed=f"{answer}\n2\n", terminals=BOTH)
-    assert unread == "2\n" and header() == "raw,noise,moisture" and "guessed" not in said
-    assert mentions(said, "1  site      bed, pot\n", "2  raw", "...\n", "4  moisture", "Enter for column 'site'")
-    assert said.count("each row is taken") == 1
+    assert unread == "2\n" and header() == "raw,noise,moisture"
+    assert mentions(said, "1  site      bed, pot\n", "2  raw", "...\n", "4  moisture")
+    assert "each row is taken" not in said
 
 
-@pytest.mark.parametrize(("typed", "warns"), [("\n", False), ("1\n", False), ("", True)])
-def test_enter_confirms_the_guess_but_the_end_of_input_does_not(new, typed, warns):
-    said, _ = new("soil.csv", typed=typed, terminals=BOTH)
-    assert header().endswith("label") and ("guessed" in said) == warns
+def test_enter_chooses_nothing_and_the_end_of_input_refuses(new):
+    said, _ = new("soil.csv", typed="\n", terminals=BOTH, code=2)
+    assert said.count("Which") == 2 and not Path("p").exists()
 
 
 def test_a_wrong_answer_is_asked_for_again(new):
@@ -89,16 +83,10 @@ def test_a_wrong_answer_is_asked_for_again(new):
 
 def test_the_names_of_files_are_an_answer(new):
     for name, rows in ("hall.csv", slice(60)), ("cellar.csv", slice(60, None)):
-        write(name, "noise,moisture", NOISE[rows], MOISTURE[rows])
+        write(name, "noise,moisture,site", NOISE[rows], MOISTURE[rows], SITE[rows])
+    assert mentions(new("hall.csv", "cellar.csv", code=2)[0], "'site'", "--label filename")
     said, unread = new("hall.csv", "cellar.csv", typed="filename\n2\n", terminals=BOTH)
     assert unread == "2\n" and "no column" not in said and header() == "noise,moisture,label"
-
-
-def test_the_question_also_comes_if_the_guess_cannot_be_learned(new):
-    write("t.csv", "moisture,raw,unit", MOISTURE, RAW, [5] * 120)
-    assert mentions(new("t.csv", code=1)[0], "'unit'", "--label")
-    said, _ = new("t.csv", typed="1\n", terminals=BOTH)
-    assert header().endswith(",moisture") and "Enter" not in said
 
 
 @pytest.mark.parametrize(
@@ -107,25 +95,34 @@ def test_the_question_also_comes_if_the_guess_cannot_be_learned(new):
 def test_a_stated_label_is_neither_asked_for_nor_doubted(new, name, options, code):
     write("t.csv", f"{name},raw", SITE, RAW)
     said, unread = new("t.csv", *options, typed="2\n", terminals=BOTH, code=code)
-    assert unread == "2\n" and "guessed" not in said
+    assert unread == "2\n"
 
 
-def test_classes_from_the_names_of_tables_are_a_guess(new):
+@pytest.mark.parametrize(("column", "cells"), [("moisture", MOISTURE), ("remarks", SITE)])
+def test_a_file_per_class_needs_no_option(new, column, cells):
     for name, rows in ("hall.csv", slice(60)), ("cellar.csv", slice(60, None)):
-        write(name, "noise,moisture", NOISE[rows], MOISTURE[rows])
-    last = before_next(new("hall.csv", "cellar.csv")[0])
-    assert mentions(last, "warning", "paths", "noise, moisture.", "--label filename")
-    assert read_tables([Path("hall.csv"), Path("cellar.csv")], "filename").guessed_label is None
+        write(name, f"noise,{column}", NOISE[rows], cells[rows])
+    said, unread = new("hall.csv", "cellar.csv", typed="1\n", terminals=BOTH)
+    assert unread == "1\n" and "warning" not in said and ",cellar\n" in Path("p/data/test.csv").read_text()
 
 
-@pytest.mark.parametrize("column", ["", "label", "mode"])
-def test_recordings_are_asked_about_only_for_a_guessed_column(new, column):
-    time = np.arange(3000)
-    waves = [np.sin(time / period).round(3) for period in (3, 9)]
-    for name, wave in zip(("fast", "slow"), waves, strict=True):
-        write(f"{name}.csv", f"ax,{column}".strip(","), wave, *[[name] * 3000] * bool(column))
-    said, _ = new("fast.csv", "slow.csv", "--as", "states", "--rate", "50", terminals=BOTH)
-    assert ("Which" in said) == mentions(before_next(said), "warning", "'mode'", "filename") == (column == "mode")
+def write_waves(column, cells=None):
+    for name, period in ("fast", 3), ("slow", 9):
+        others = [[cells or name] * 3000] if column else []
+        write(f"{name}.csv", f"ax,{column}".strip(","), np.sin(np.arange(3000) / period).round(3), *others)
+    return "fast.csv", "slow.csv", "--as", "states", "--rate", "50"
+
+
+@pytest.mark.parametrize(("column", "cells"), [("", None), ("Label", None), ("unit", "g")])
+def test_recordings_with_a_label_or_a_file_per_class_need_no_option(new, column, cells):
+    assert "Which" not in new(*write_waves(column, cells), terminals=BOTH)[0]
+
+
+@pytest.mark.parametrize("column", ["mode", "activity"])
+def test_the_column_of_recordings_is_not_guessed(new, column):
+    arguments = write_waves(column)
+    assert mentions(new(*arguments, code=2)[0], f"'ax', '{column}'", "--label") and not Path("p").exists()
+    assert new(*arguments, typed="2\n1\n", terminals=BOTH)[1] == "1\n"
 
 
 @pytest.mark.parametrize(
@@ -134,7 +131,7 @@ def test_recordings_are_asked_about_only_for_a_guessed_column(new, column):
 )
 def test_a_label_is_a_name_or_else_a_position(names, label, target):
     samples = read_tables([write("t.csv", names, RAW, MOISTURE, NOISE)], label)
-    assert samples.target.removeprefix("column_") == target.removeprefix("column_") and samples.guessed_label is None
+    assert samples.target.removeprefix("column_") == target.removeprefix("column_")
     assert samples.targets == pytest.approx(NOISE if target == "1" else MOISTURE)
 
 
@@ -153,33 +150,46 @@ def test_a_position_counts_in_parquet_and_in_a_file_of_labels():
 
 
 @pytest.mark.parametrize("names", ["status", "latitude,status", "notes", "class"])
-def test_empty_columns_are_no_guess_and_no_alternative(names):
+def test_empty_columns_are_not_offered(names):
     table = write("t.csv", f"raw,door,{names}", RAW, ROW % 2, *[EMPTY] * len(names.split(",")))
-    samples = read_tables([table], None)
-    assert (samples.guessed_label, samples.classes) == ("door", ("0", "1")) and mentions(samples.notes, "is empty")
-    assert mentions(LabelChoice([table], "door").warning(), "one of: raw.")
+    assert [name for _, name, _ in LabelChoice([table]).columns()] == ["raw", "door"]
+    assert mentions(read_tables([table], "door").notes, "is empty")
 
 
-def test_a_column_that_is_only_empty_at_first_stays_the_guess():
-    state = [""] * 200 + ["on", "off"] * 600
-    assert read_tables([write("t.csv", "a,b,state", *np.resize(NOISE, (2, 1400)), state)], None).classes == (
-        "off",
-        "on",
-    )
+def test_a_column_that_is_only_empty_at_first_is_offered():
+    table = write("t.csv", "a,b,state", *np.resize(NOISE, (2, 1400)), [""] * 200 + ["on", "off"] * 600)
+    assert mentions(LabelChoice([table]).listing()[2], "state", "on, off")
+    assert read_tables([table], "state").classes == ("off", "on")
 
 
-def test_of_a_wide_table_both_ends_are_shown():
+def test_of_a_wide_table_both_ends_are_shown(new):
     table = write("t.csv", ",".join(f"c{n}" for n in range(1, 101)), *[NOISE] * 100)
-    choice = LabelChoice([table], "c100")
+    choice = LabelChoice([table])
     assert len(choice.listing()) == 41 and mentions("\n".join(choice.listing()), "c20", "60 more", "81  c81")
-    assert mentions(choice.warning(), "c1,", "c12, ..., c88", "c99.")
+    assert mentions(new("t.csv", code=2)[0], "'c1',", "'c12', ..., 'c89'", "'c100';")
 
 
-def test_one_table_without_times_that_is_taken_for_a_recording_is_a_guess(new):
+def test_one_table_without_times_is_not_taken_for_the_recording_of_one_class(new):
     runs, steps = np.divmod(np.arange(176), 16)
     dose = 2.0 ** (steps // 2) / 10
     density = 2.3 * dose / (dose + 4) + np.random.RandomState(0).normal(0, 0.02, len(dose))
     write("assay.csv", "Run,dose,density", runs + 1, dose, density.round(3))
-    assert mentions(before_next(new("assay.csv")[0]), "warning", "guessed", "files' paths", "dose", "density")
-    shutil.rmtree("p")
-    assert "was guessed" not in new("assay.csv", "--as", "events")[0]
+    assert mentions(new("assay.csv", code=2)[0], "'dose', 'density'", "--label")
+    new("assay.csv", "--as", "events")
+
+
+def write_doubtful():
+    write("t.csv", "raw,noise,label", RAW, NOISE, np.random.RandomState(0).permutation(ROW // 4) + 100)
+
+
+def test_a_script_is_refused_once_if_numbers_could_be_classes_or_a_quantity(new):
+    write_doubtful()
+    said, _ = new("t.csv", code=2)
+    assert len(said.splitlines()) == 1 and mentions(said, "30 different", "100 to 129", "--as number", "--as classes")
+
+
+@pytest.mark.parametrize(("typed", "setting"), [("x\nNumber\n", 'target = "label"'), ("c\n", 'classes = ["100", ')])
+def test_a_terminal_is_asked_whether_numbers_are_classes(new, typed, setting):
+    write_doubtful()
+    said, unread = new("t.csv", typed=f"{typed}more\n", terminals=BOTH)
+    assert unread == "more\n" and mentions(said, "30 different", "--as") and setting in Path("p/fleet.toml").read_text()

@@ -54,7 +54,7 @@ def write_log(clock, sensor, rng):
     readings = rng.normal(0, 300, (2, 300)).round(2)
     columns = [(clock, rng.integers(9000) + 20 * np.arange(300)), (sensor, readings[0]), ("lux", readings[1])]
     columns = dict(columns[place] for place in rng.permutation(3))
-    write("in/log.csv", ",".join([*columns, "kind"]), *columns.values(), np.repeat(["far", "near"], 150))
+    write("in/log.csv", ",".join([*columns, "label"]), *columns.values(), np.repeat(["far", "near"], 150))
     return {name: values for name, values in columns.items() if name != clock}
 
 
@@ -83,7 +83,7 @@ def test_all_readers_find_the_clock_and_the_sensors_by_any_names(seed):
     whole = experiment_on("in/log.csv", inputs=3)
     assert whole.x.shape[1] == 3 and sum("clock" in note and "data.features" in note for note in whole.notes) == 1
 
-    trace = read_recording(Path("in/log.csv"), Wanted(2, (), TracesSection()))
+    trace = read_recording(Path("in/log.csv"), Wanted(2, ("far", "near"), TracesSection()))
     assert trace.rows["ms"].tolist() == list(range(0, 6000, 20))
     assert np.array_equal(trace.rows["readings"], np.rint(wanted))
     assert ("fleet.traces.time" in " ".join(trace.notes)) == (clock in ("Zeit", "runtime", "tick", "Uhr"))
@@ -100,7 +100,7 @@ def test_a_clock_with_a_sensors_name_stays_with_its_option(clock):
 def test_a_stated_rate_keeps_a_trace_from_guessing_its_clock():
     write_log("Uhr", "A0", np.random.default_rng(0))
     options = TracesSection(rate_hz=10, channels=("A0", "lux"))
-    assert read_recording(Path("in/log.csv"), Wanted(2, (), options)).rows["ms"][1] == 100
+    assert read_recording(Path("in/log.csv"), Wanted(2, ("far", "near"), options)).rows["ms"][1] == 100
 
 
 def test_a_slider_is_a_channel_but_takes_and_intervals_are_not():
@@ -258,12 +258,11 @@ def test_a_log_for_each_board_is_no_repetition(level, takes, are_rows):
 
 
 @pytest.mark.parametrize("factor", [1, 3, 9.81, 0.001])
-def test_a_file_in_another_unit_is_named(factor):
+def test_a_board_whose_sensor_has_another_level_is_named(factor):
     for name in "poke", "wave", "idle":
         readings = gesture(name, 0, 300) * (factor if name == "wave" else 1)
-        write(f"in/{name}.csv", "ax,ay,az", readings)
-        write(f"boards/{name}.csv", "ax,ay,az,label", readings, np.arange(300) % 2)
-    for said in signals_in(kind="states").warnings, read_tables([Path("boards")], None).notes:
+        write(f"boards/{name}.csv", "a,b,c,label", readings, np.arange(300) // 150)
+    for said in signals_in("boards", kind="states").warnings, read_tables([Path("boards")], None).notes:
         assert ["wave.csv" in line for line in said if "another unit" in line] == ([] if factor in (1, 3) else [True])
 
 

@@ -77,7 +77,7 @@ def write(path, columns, x, y):
 
 
 def read(labels, kind=None):
-    return read_tables([write("t.csv", ["temp", "pres", "level"], X, np.resize(labels, len(X)))], None, (), kind)
+    return read_tables([write("t.csv", ["temp", "pres", "level"], X, np.resize(labels, len(X)))], "level", (), kind)
 
 
 def rmse(answers, truths):
@@ -86,8 +86,8 @@ def rmse(answers, truths):
 
 @pytest.mark.parametrize(
     "labels",
-    [Y, [0.5, 1.0], np.arange(300) * 7 % 300, [*range(9), *[20] * 291], np.arange(75) * 37 % 75 * 13],
-    ids=["measured", "fractions", "too many", "singles", "scattered"],
+    [Y, [0.5, 1.0], np.arange(300) * 7 % 300, [*range(9), *[20] * 291]],
+    ids=["measured", "fractions", "too many", "singles"],
 )
 def test_a_column_that_cannot_be_classes_is_a_quantity(labels):
     samples = read(labels)
@@ -96,13 +96,10 @@ def test_a_column_that_cannot_be_classes_is_a_quantity(labels):
     assert mentions(samples.notes, "level is taken for a quantity", "--as classes")
 
 
-@pytest.mark.parametrize(
-    ("labels", "has_hint"), [([3, 50, 700], False), (range(16), False), (range(100), True), (range(0, 600, 10), True)]
-)
-def test_numbered_classes_stay_classes_unless_the_option_says_otherwise(labels, has_hint):
+@pytest.mark.parametrize("labels", [[3, 50, 700], range(16), range(10, 130, 10)])
+def test_few_numbers_stay_classes_unless_the_option_says_otherwise(labels):
     samples = read(list(labels))
     assert not samples.target and len(samples.classes) == len(labels)
-    assert mentions(samples.notes, "--as number") == has_hint
     assert read(list(labels), "number").target == "level"
 
 
@@ -126,7 +123,7 @@ def test_scattered_numbers_that_only_name_something_are_classes(values, times, s
     if shows_floor:
         points[:, 0] = 30 * (ROOMS // 100)
     samples = repeated(points, values, times)
-    assert samples.classes == tuple(map(str, values)) and mentions(samples.notes, "18 classes", "--as number")
+    assert samples.classes == tuple(map(str, values))
 
 
 @pytest.mark.long(after=1)
@@ -158,7 +155,9 @@ def test_real_measurements_with_few_rows_per_value_are_a_quantity(times):
     x, y = load_diabetes(return_X_y=True)
     held, counts = np.unique(y, return_counts=True)
     rows = np.concatenate([np.flatnonzero(y == value)[:times] for value in held[counts >= times]])
-    assert read_tables([write("t.csv", [*"abcdefghij", "level"], x[rows], y[rows].astype(int))], None).target == "level"
+    assert (
+        read_tables([write("t.csv", [*"abcdefghij", "level"], x[rows], y[rows].astype(int))], "level").target == "level"
+    )
 
 
 def test_the_option_keeps_scattered_classes_and_names_the_way_out_for_fractions():
@@ -174,7 +173,7 @@ def test_a_mistake_in_a_column_of_classes_does_not_make_it_a_quantity():
 
 def test_a_log_is_tested_on_its_end_and_a_sensor_may_equal_the_target():
     x = np.column_stack([np.arange(300) * 60 + 1_700_000_000, Y, np.arange(300) == 7])
-    tables = deal(read_tables([write("log.csv", ["time", "cheap", "door", "y"], x, Y)], None))
+    tables = deal(read_tables([write("log.csv", ["time", "cheap", "door", "y"], x, Y)], "y"))
     assert tables.samples.features == ("cheap", "door") and tables.tests.tolist() == list(range(240, 300))
 
 
@@ -182,7 +181,7 @@ def test_a_sweep_is_tested_throughout_unless_it_has_times():
     x = np.column_stack([np.sort(X[:, 0]), np.arange(300) * 60 + 1_700_000_000])
     for columns, last in (["adc"], 4), (["adc", "time"], 240):
         table = write("sweep.csv", [*columns, "y"], x[:, : len(columns)], -np.sort(Y))
-        assert deal(read_tables([table], None)).tests[0] == last
+        assert deal(read_tables([table], "y")).tests[0] == last
 
 
 def test_stray_values_are_named():
@@ -195,7 +194,7 @@ def test_stray_values_are_named():
 def test_every_column_with_stray_values_is_named():
     x = np.tile(X[:, 1:], 4) + RANDOM.rand(300, 4)
     x[5] = -200
-    samples = read_tables([write("t.csv", "abcdy", x, Y)], None)
+    samples = read_tables([write("t.csv", "abcdy", x, Y)], "y")
     assert mentions(stray_warnings(samples), "a has -200", "c has -200", "such values in d;", "--column -NAME")
 
 

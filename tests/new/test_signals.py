@@ -41,7 +41,7 @@ def write_log(folder: Path, clock: str, step: float, start: float = 0) -> None:
     for take in range(4):
         for name, length in ("poke", 60), ("", 200), ("wave", 60):
             rows += lines(gesture(name, take, length), f"{{time}},{{row}},{name}", step, start + step * len(rows))
-    write(folder / "log.csv", rows, f"{clock},{HEADER},activity")
+    write(folder / "log.csv", rows, f"{clock},{HEADER},label")
 
 
 @pytest.mark.parametrize(

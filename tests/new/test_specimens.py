@@ -29,7 +29,8 @@ def _elsewhere(tmp_path, monkeypatch):
 
 
 def dealt(header, *columns, specimen=None):
-    return deal(read_tables([write("t.csv", header, *columns)], None, specimen=specimen))
+    label = header.rpartition(",")[2] or str(np.column_stack(columns).shape[1])
+    return deal(read_tables([write("t.csv", header, *columns)], label, specimen=specimen))
 
 
 def warnings(tables):
@@ -64,7 +65,7 @@ def test_tested_specimens_are_not_taught(labels, option, name):
     tables = dealt(f"{name},a,b,c,d,y", NAMES, np.arange(240) % 2, BANDS, labels, specimen=option)
     assert len(set(FRUIT[tables.tests])) == 6 and len(tables.tests) == 48 and len(tables.taught) == 192
     assert set(FRUIT[tables.tests]).isdisjoint(FRUIT[tables.taught]) and "6 of the 30 specimens" in tables.origin
-    assert len(tables.boards) == (2 if "user" in name else 3) and tables.samples.guessed_label == "y"
+    assert len(tables.boards) == (2 if "user" in name else 3)
     assert set(RIPE[tables.tests]) == {"ripe", "green"} and not warnings(tables)
 
 

@@ -50,32 +50,34 @@ def dealt(*names: str | Path, label: str | None = None) -> BoardTables:
 
 
 @pytest.mark.parametrize(
-    ("header", "form", "features", "classes"),
+    ("header", "form", "label", "features", "classes"),
     [
-        ("a,b,label", "{a},{b},{word}", "a b", "xyz"),
-        ("kind;a;b", "{word};{a};{b}", "a b", "xyz"),
-        ("a,Class,b", "{a},{number},{b}", "a b", "012"),
-        ("a,b,target,who", "{a},{b},{number},p{row}", "a b", "012"),
-        ("a,b,class,", "{a},{b},{number},", "a b", "012"),
-        ("a,b,class,", "{a},{b},{number}", "a b", "012"),
-        ("a,b,class", "{a},{b},{number},", "a b", "012"),
-        ("", "{a},{b},{number}.000000000000000000e+00", "column_1 column_2", "012"),
-        ("id,a,b,label", "91132050{row},{a},{b},{word}", "a b", "xyz"),
-        ("unix_time,a,b,label", "{row}.5,{a},{b},{word}", "a b", "xyz"),
-        ("a,b,state", "{a},{b},{number}", "a b", "012"),
-        ("millis,a,b,label", "{row}00,{a},{b},{word}", "a b", "xyz"),
-        ("a,b,sample_id,label", "{a},{b},9{id},{word}", "a b", "xyz"),
-        ("", "{a},{b},{number}", "column_1 column_2", "012"),
-        ("Uhr,a,b,label", "{row}.5,{a},{b},{word}", "a b", "xyz"),
-        ("", "{row}{row}.5,{a},{b},{word}", "column_2 column_3", "xyz"),
-        ("room,a,b,code", "{word},{a},{b},{number}5.5", "a b", "xyz"),
-        ("a,b,x,y,z,label", "{a},{b},{hot},{word}", "a b", "xyz"),
-        ("Device,sessionId,a,b,label", "7,{id}00,{a},{b},{word}", "a b", "xyz"),
-        ("", "{id},{a},{b},{hot}", "column_2 column_3", "012"),
+        ("a,b,label", "{a},{b},{word}", None, "a b", "xyz"),
+        ("kind;a;b", "{word};{a};{b}", "kind", "a b", "xyz"),
+        ("a,Label,b", "{a},{number},{b}", None, "a b", "012"),
+        ("a,b,target,who", "{a},{b},{number},p{row}", "target", "a b", "012"),
+        ("a,b,label,", "{a},{b},{number},", None, "a b", "012"),
+        ("a,b,label,", "{a},{b},{number}", None, "a b", "012"),
+        ("a,b,label", "{a},{b},{number},", None, "a b", "012"),
+        ("", "{a},{b},{number}.000000000000000000e+00", "3", "column_1 column_2", "012"),
+        ("id,a,b,label", "91132050{row},{a},{b},{word}", None, "a b", "xyz"),
+        ("unix_time,a,b,label", "{row}.5,{a},{b},{word}", None, "a b", "xyz"),
+        ("a,b,state", "{a},{b},{number}", "state", "a b", "012"),
+        ("millis,a,b,label", "{row}00,{a},{b},{word}", None, "a b", "xyz"),
+        ("a,b,sample_id,label", "{a},{b},9{id},{word}", None, "a b", "xyz"),
+        ("", "{a},{b},{number}", "3", "column_1 column_2", "012"),
+        ("Uhr,a,b,label", "{row}.5,{a},{b},{word}", None, "a b", "xyz"),
+        ("", "{row}{row}.5,{a},{b},{word}", "4", "column_2 column_3", "xyz"),
+        ("room,a,b,code", "{word},{a},{b},{number}5.5", "room", "a b", "xyz"),
+        ("a,b,x,y,z,label", "{a},{b},{hot},{word}", None, "a b", "xyz"),
+        ("Device,sessionId,a,b,label", "7,{id}00,{a},{b},{word}", None, "a b", "xyz"),
+        ("", "{id},{a},{b},{hot}", "4,5,6", "column_2 column_3", "012"),
+        ("a,b,x,y,z", "{a},{b},{hot}", "x, y, Z", "a b", "xyz"),
+        ("a;b;kind, short", "{a};{b};{word}", "kind, short", "a b", "xyz"),
     ],
 )
-def test_the_columns_are_told_apart(header, form, features, classes):
-    samples = dealt(write("table.csv", form, header)).samples
+def test_the_columns_are_told_apart(header, form, label, features, classes):
+    samples = dealt(write("table.csv", form, header), label=label).samples
     assert samples.features == tuple(features.split()) and samples.classes == tuple(classes)
     assert samples.y.tolist() == LABELS and samples.x.tolist() == np.array(VALUES, np.float32).tolist()
 
@@ -119,14 +121,14 @@ def test_the_option_keeps_or_drops_any_column():
     assert read_tables([table], None).features == ("a", "b")
     samples = read_tables([table], None, ["+n", "Millis", "+code", "-b"])
     assert samples.features == ("n", "millis", "code", "a") and not any("keeps it" in note for note in samples.notes)
-    assert read_tables([write("bare.csv", "{a},{b},{word}")], None, ["-column_1"]).features == ("column_2",)
+    assert read_tables([write("bare.csv", "{a},{b},{word}")], "3", ["-column_1"]).features == ("column_2",)
 
 
 @pytest.mark.parametrize(("names", "classes"), [("123", "{word}"), (["ann", "bo", "cy"], "{number}")])
 def test_a_column_of_persons_chooses_the_boards(names, classes):
     lines = write("table.csv", "{a},{b}," + classes).read_text().splitlines()
     Path("table.csv").write_text(
-        "\n".join(["a,b,kind,User ID", *(f"{line},{names[at % 3]}" for at, line in enumerate(lines))])
+        "\n".join(["a,b,label,User ID", *(f"{line},{names[at % 3]}" for at, line in enumerate(lines))])
     )
     tables = dealt("table.csv")
     assert tables.samples.features == ("a", "b") and tables.samples.y.tolist() == LABELS
@@ -173,7 +175,7 @@ def test_a_sketch_is_not_told_to_renumber_its_classes():
 
 
 def test_a_note_about_the_whole_table_has_a_subject():
-    notes = dealt(write("table.csv", "{a},{b},{word}")).samples.notes
+    notes = dealt(write("table.csv", "{a},{b},{word}"), label="3").samples.notes
     assert any(note.startswith("the table has no line of column names") for note in notes)
 
 
@@ -255,11 +257,11 @@ def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
         (["--from=arduino", "missing.csv"], ["missing.csv", "exist"]),
         (["--from=arduino", "measured.csv", "--as=classes"], ["measured.csv", "--label"]),
         (["--from=arduino", "measured.csv", "--label=kind"], ["kind"]),
-        (["--from=arduino", "counted.csv", "--as=classes"], ["last column", "measured", "--label"]),
-        (["--from=arduino", "measured.csv", "counted.csv"], ["each file", "one class", "--as number"]),
+        (["--from=arduino", "counted.csv", "--as=classes", "--label=a"], ["measured", "--as number"]),
+        (["--from=arduino", "measured.csv", "counted.csv", "--as=number"], ["'b', 'a'", "--label"]),
         (["--from=arduino", "good.csv", "--column", "-z"], ["--column", "z"]),
         (["--from=arduino", "--label=a"], ["--label", "tables"]),
-        (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv"], ["--board", "IDE"]),
+        (["--from=arduino", "--board=xiao-esp32s3-sense", "good.csv", "--label=3"], ["--board", "IDE"]),
         (["measured.csv"], ["measured.csv", "--from arduino"]),
     ],
 )
@@ -378,5 +380,5 @@ def test_a_wide_table_gets_fewer_units_but_one_for_each_class(layers):
     rows = np.column_stack([np.random.default_rng(0).normal(size=(200, features)), np.arange(200) % classes])
     header = ",".join([*(f"x{at}" for at in range(features)), "label"])
     np.savetxt("wide.csv", rows, "%.4g", ",", header=header, comments="")
-    begin(Path("mine"), "arduino", tables=dealt("wide.csv"))
+    begin(Path("mine"), "arduino", tables=deal(read_tables([Path("wide.csv")], None, kind="classes")))
     assert load_fleet("mine/fleet.toml").rules.model.layers == layers

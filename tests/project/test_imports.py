@@ -115,6 +115,7 @@ PACKAGES = {
     "models._tensorflow": "tensorflow",
     "models.files._boxes": "PIL numpy",
     "models.files._edge_impulse": "cbor2 numpy",
+    "models.files._meaning.kinds": "numpy sklearn",
     "models.files._parquet": "numpy pyarrow",
     "models.files._pictures": "PIL numpy",
     "twin_emu": "numpy",

@@ -82,7 +82,7 @@ class TraceReader:
         is_unlabelled = bool(new) and len(new) == len(listing.files) and new.keys().isdisjoint(self.with_labels)
         if self._wanted.row_front and is_unlabelled and all(has_class_columns(path, classes) for path in new):
             del self.notes[notes:]
-            return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference, label=classes))
+            return self._as_samples(folder, read_sample_files(self._fleet, folder, self._reference))
         return listing, {path: known[path] for path in listing.files if path in known} | new
 
     def _as_samples(self, folder: Path, found: SampleFiles) -> tuple[Listing, dict[Path, Trace]]:

@@ -26,6 +26,7 @@ _TREES: Final = 30
 _GAIN_MIN: Final = 0.95  # Boards have learned something if their error is below this share of the mean's.
 _BEHIND: Final = 1.25  # An error of so many times a reference's is worth a warning.
 _FAR_BEHIND: Final = 2  # The same for the forest, which a small network often trails a little.
+_NEGLIGIBLE: Final = 0.01  # Below this share of the mean's error, it does not matter that another model is better.
 _MANY_UNKNOWN: Final = 0.1
 
 
@@ -130,16 +131,17 @@ def error_warnings(boards: Estimates, clocks: Sequence[str] = ()) -> Iterator[st
         yield f"warning: {count}; teach rows like them, or raise fleet.unknown_beyond" if is_many else f"note: {count}"
     if not (references := boards.references):
         return
+    negligible = _NEGLIGIBLE * references["mean"]
     if boards.rmse > _GAIN_MIN * references["mean"]:
         fix = "check that the features tell the target, and that the tests lie within the range of the lessons"
         if clocks:
             options = " ".join(f"--column {quoted('+' + name)}" for name in clocks)
             fix = f"if a board knows {' and '.join(clocks)}, add {options}; otherwise {fix}"
         yield f"warning: the boards do hardly better than the mean, or worse; {fix}"
-    elif boards.rmse > _BEHIND * references["linear"]:
+    elif boards.rmse > max(_BEHIND * references["linear"], negligible):
         features = boards.rows.shape[1] + TARGET
         fix = f"teach more rows or, if they have a hidden layer, try model.layers = [{features}, 1] without weights"
         yield f"warning: a linear model is clearly better than the boards; {fix}"
-    elif boards.rmse > _FAR_BEHIND * references["forest"]:
+    elif boards.rmse > max(_FAR_BEHIND * references["forest"], negligible):
         fix = "give blank boards starting weights, or give `gossamer new` the run of a larger network with more rounds"
         yield f"warning: a random forest is far better than the boards; {fix}"

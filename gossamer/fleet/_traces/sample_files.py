@@ -54,8 +54,9 @@ def wanted_columns(fleet: Fleet) -> tuple[str, int]:
 
 
 def has_class_columns(path: Path, classes: Sequence[str]) -> bool:
-    """Tell whether a table's header names a column after each class."""
-    return set(classes) <= first_cells(path).keys()
+    """Tell whether a table's header names a column after each class, and none `label`."""
+    names = first_cells(path).keys()
+    return set(classes) <= names and "label" not in map(str.lower, names)
 
 
 def read_sample_files(
@@ -63,15 +64,13 @@ def read_sample_files(
     folder: Path,
     reference: Reference | None,
     as_traces: RunError | None = None,
-    label: tuple[str, ...] = (),
 ) -> SampleFiles:
     """Read the tables of a folder, with their columns in the order of `reference` if they have its names.
 
-    `as_traces` is the reason why they could not be read as traces, and `label` replaces `fleet.traces.label`.
-    Raises RunError.
+    `as_traces` is the reason why they could not be read as traces. Raises RunError.
     """
     try:
-        data, dataset = _read(fleet, folder, label or fleet.own.traces.label or _target_column(fleet))
+        data, dataset = _read(fleet, folder, fleet.own.traces.label or _target_column(fleet))
     except RunError as error:
         raise (_more_telling(as_traces, error, folder) if as_traces else error) from None
     names = [bare(column.name) for column in dataset.columns if column.use == "feature"]
@@ -110,6 +109,9 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
         files = named.pop("test_file")
     else:
         files = _found(fleet, folder, options.files, "files", others, notes)
+    classes = fleet.own.classes
+    if classes and not (label or options.labels_file) and has_class_columns(files[0], classes):
+        label = tuple(classes)
     given: dict[str, Any] = {key: tuple(map(str, paths)) for key, paths in ({"file": files} | named).items()}
     given |= {"label": label or None, "features": options.channels or None, "decimal": options.decimal}
     data = DataSection(**given, scaling="none", partition="groups" if len(files) > 1 else "iid")

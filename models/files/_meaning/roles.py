@@ -1,4 +1,4 @@
-"""Decide which column holds the classes, and which columns no board can measure."""
+"""Tell which columns may hold the classes, and which no board can measure."""
 
 from __future__ import annotations
 
@@ -16,14 +16,13 @@ from gossamer.models.files._meaning import headers
 from gossamer.models.files._meaning.clocks import ROWS_MIN, Series
 from gossamer.models.files._meaning.evidence import are_rare
 from gossamer.models.files._numerals import MISSING, is_number
-from gossamer.models.files._raw import WORDS, Raw, folded, meant
+from gossamer.models.files._raw import WORDS, Raw, bare, folded, meant
 
 CLOCK: Final = "looks like a clock or a counter"
 ID: Final = "looks like an ID"
 OWNER: Final = "names a person or a device"
 COPY: Final = "is a copy of the class"
 CONSTANT: Final = "is constant within each class"
-_WORDS_SHARE: Final = 0.8  # The other cells may be empty or garbled.
 _COPY_SHARE: Final = 0.98  # A copy of the class may have a few slips.
 _CODE_MAX: Final = 255
 _SHARED_MAX: Final = 16
@@ -54,35 +53,8 @@ def is_measured(cells: Sequence[str]) -> bool:
     return sum(map(is_number, set(cells))) > max(_SHARED_MAX, len(cells) / 2)
 
 
-def is_remark(name: str, cells: Sequence[str]) -> bool:
-    """Tell whether a column is text that is named like remarks."""
-    return bool(headers.REMARK_NAME.fullmatch(name)) and 2 * sum(map(is_number, cells)) < len(cells)
-
-
-def label_guesses(head: Mapping[str, Sequence[str]], has_owners: bool) -> list[str | None]:
-    """Return the columns of a table to try for the classes, by their first cells. None lets the reader choose."""
-    remarks = [name for name in head if is_remark(name, head[name])]
-    others = [name for name in reversed(list(head)) if name not in remarks]
-    texts = [name for name in others if _has_words(head[name])]
-    texts.sort(key=lambda name: 2 * len(set(head[name])) > len(head[name]))  # Free text comes last.
-    if not head or "label" in map(str.casefold, head):
-        return [None]
-    if named := [
-        name for name in head if headers.CLASS_NAME.fullmatch(name) and not (texts and is_measured(head[name]))
-    ]:
-        return [named[0]]
-    guesses: list[str | None] = [*(texts or others[:1]), *remarks]
-    return guesses if has_owners else [None, *guesses]  # The reader would take a text column of persons.
-
-
-def _has_words(cells: Sequence[str]) -> bool:
-    filled = [cell for cell in cells if cell.strip()]
-    words = sum(not (is_number(cell) or is_moment(cell)) for cell in filled)
-    return words >= _WORDS_SHARE * len(cells) and any(cell.strip().lower() not in MISSING for cell in filled)
-
-
 def label_of_log(cells: Mapping[str, NDArray[np.str_]], texts: Sequence[str], files: NDArray[np.int64]) -> str | None:
-    """Return the column of a recording's classes: one with such a name, one of words, or a last one of codes."""
+    """Return a column that may hold a recording's classes: by its name, for its words, or a last one of codes."""
     changes = {name: (own[1:] != own[:-1]) & (np.diff(files) == 0) for name, own in cells.items()}
     named = [name for name in cells if headers.ACTIVITY_NAME.fullmatch(name)]
     if named := [name for name in named if are_rare(changes[name]) or len(set(cells[name])) <= _LOG_CODES_MAX]:
@@ -175,8 +147,10 @@ def class_levels(values: NDArray[np.float32], y: NDArray[np.uint8]) -> int:
 
 def may_have_labels(raw: Raw) -> bool:
     """Tell whether a column that was read as a feature, or left out as text, may hold the classes."""
-    has_text = any(why == WORDS for _, why in raw.left) and not any(raw.directions)
-    return has_text or any(_looks_like_classes(column, raw.file_numbers) for column in raw.x.T)
+    texts = [name for name, why in raw.left if why == WORDS and not headers.REMARK_NAME.fullmatch(name)]
+    if (texts and not any(raw.directions)) or any(map(headers.CLASS_NAME.fullmatch, [*texts, *map(bare, raw.columns)])):
+        return True
+    return any(_looks_like_classes(column, raw.file_numbers) for column in raw.x.T)
 
 
 def _looks_like_classes(values: NDArray[Any], files: NDArray[np.int64]) -> bool:

@@ -17,12 +17,13 @@ import numpy as np
 from gossamer._util.files import split_name
 from gossamer._util.memory import check_memory
 from gossamer._util.text import counted
-from gossamer.errors import RunError
+from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import kind_of_all
 from gossamer.fleet._new.signals.one_gesture import NAMING_ADVICE, as_one_gesture, named_beside_rest
 from gossamer.fleet._new.signals.recordings import CHANNELS_MAX, NotRecordingsError, Request, Signals
 from gossamer.fleet._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
 from gossamer.fleet._new.tables import EXPORTS, find_files, labels_beside, listed
+from gossamer.fleet._new.tables.labels import LABEL_PLACE, OR_FILE_NAMES, UnnamedLabelError
 from gossamer.fleet._traces.folders import stated_labels
 from gossamer.models.files import (
     READINGS_MIN,
@@ -35,9 +36,11 @@ from gossamer.models.files import (
     folded,
     headers,
     layouts,
+    no_label_among,
     read_export,
     roles,
     too_large,
+    units,
 )
 
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
@@ -49,9 +52,20 @@ _TUTORIAL_READINGS: Final = 119  # Arduino's gesture tutorial records one second
 
 
 def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], None]) -> Signals | None:
-    """Return the recordings in files or folders, or None if each row is a sample. Raises RunError, OSError."""
-    if request.kind == "rows":
+    """Return the recordings in files or folders, or None if each row is a sample. Raises GossamerError, OSError."""
+    signals = None if request.kind == "rows" else _find_signals(given, request, say)
+    if signals is None:
         return None
+    if signals.lacks_label:
+        fix = f"name the column of the classes {LABEL_PLACE}{OR_FILE_NAMES}"
+        what = no_label_among(list(first_cells(signals.files[0])))
+        raise UnnamedLabelError([Problem(str(signals.files[0]), "", what, fix)], signals.files)
+    if problem := signals.unit_problem:
+        raise ExperimentError([problem])
+    return signals
+
+
+def _find_signals(given: Sequence[Path], request: Request, say: Callable[[str], None]) -> Signals | None:
     notes: list[str] = []
     found = find_files(given, request.label, notes)
     sizes = {Path(os.path.normpath(file.absolute())): size for file, size in found.items()}
@@ -75,8 +89,9 @@ def read_signals(given: Sequence[Path], request: Request, say: Callable[[str], N
             raise RunError(error.what, error.where, f"{error.mend}; if each row is a sample, add --as rows") from error
         if headers.names_motion(first_cells(largest)):
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")
-            return None
-    say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
+        return None
+    if headers.names_motion(first_cells(largest)):
+        say("note: each row is taken for a sample; for recordings of a fast signal, add --as events or --as states")
     return None
 
 
@@ -138,17 +153,14 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     columns = [name for one in opened.values() for name in (one.cells if isinstance(one, Columns) else one.channels)]
     choices = roles.chosen_columns(request.columns, list(dict.fromkeys(columns)))
 
-    guesses: list[str] = []
-    has_labels: list[bool] = []
+    labels_of_headers: list[str | None] = []
 
     @cache
     def roles_of(header: tuple[str, ...]) -> Roles:
         alike = [one for one in opened.values() if isinstance(one, Columns) and (*one.cells, *one.values) == header]
         found = find_roles(alike, request.label, choices)
         notes.extend(note for note in found.notes if note not in notes)
-        if found.label and not request.label and found.label.lower() != "label":
-            guesses.append(found.label)
-        has_labels.append(bool(found.label))
+        labels_of_headers.append(found.label)
         return found
 
     def split(file: Path) -> Signals:
@@ -181,13 +193,15 @@ def _read_all(files: Sequence[Path], request: Request, notes: list[str], most_by
     is_stated = all(signals.is_rate_stated for signals in read.values())
     scraps = [recording for recording in recordings if 0 < len(recording.readings) < READINGS_MIN]
     joined = Signals(whole, tuple(map(roles.feature_name, channels)), layout, is_stated, notes, warnings, scraps)
-    if (
-        len(files) == 1
-        and has_labels == [False]
-        and not (is_stated or request.label or request.kind or request.rate_hz)
-    ):
-        guesses.append("")  # One table without times or classes is more often rows whose label was not recognized.
-    joined.files, joined.guessed_label = list(read), next(iter(guesses), None)
+    joined.files = list(read)
+    readings = {str(file): np.concatenate([one.readings for one in own.recordings]) for file, own in read.items()}
+    joined.unit_problem = units.unit_problem(readings, channels)
+    if not request.label:
+        # One table without times or classes is more often rows with a label of another name.
+        is_recording = len(files) > 1 or is_stated or request.kind or request.rate_hz or headers.names_motion(channels)
+        has_classes = len({one.label for own in read.values() for one in own.recordings} - {""}) > 1
+        is_unnamed = any(label and label.lower() != "label" for label in labels_of_headers)
+        joined.lacks_label = (has_classes and is_unnamed) or not (is_recording or any(labels_of_headers))
     return _as_in_tutorial(_without_constants(joined, set(map(roles.feature_name, choices))))
 
 
@@ -198,8 +212,10 @@ def _align(read: Mapping[Path, Signals], channels: Sequence[str], chosen: Contai
         order = _order(signals.channels, channels, file)
         spare |= {name for place, name in enumerate(signals.channels) if place not in order and name not in chosen}
         signals.recordings = [replace(one, readings=one.readings[:, order]) for one in signals.recordings]
-    readings = {str(file): np.concatenate([one.readings for one in own.recordings]) for file, own in read.items()}
-    warnings = evidence.unit_warnings(readings, channels, 3 if headers.names_motion(channels) else 1)
+    # The levels of a sensor may differ by class, so only logs of several classes can be compared.
+    logs = {file: own.recordings for file, own in read.items() if len({one.label for one in own.recordings}) > 1}
+    readings = {str(file): np.concatenate([one.readings for one in own]) for file, own in logs.items()}
+    warnings = evidence.unit_warnings(readings, channels, 3 if headers.names_motion(channels) else 1) if logs else []
     if spare:
         lacking = listed([file.name for file, own in read.items() if not spare <= set(own.channels)])
         warnings.append(f"left out {listed(sorted(spare))}, missing in {lacking}; record it, or add --column -NAME")

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from gossamer.errors import RunError
+from gossamer.errors import Problem, RunError
 from gossamer.models.files import Recording
 
 CHANNELS_MAX: Final = 16
@@ -50,4 +50,5 @@ class Signals:
     warnings: Sequence[str] = ()
     scraps: Sequence[Recording] = ()  # They are too short to learn, but belong to their logs.
     files: Sequence[Path] = ()
-    guessed_label: str | None = None  # The column that was taken for the classes; empty for the file's name.
+    unit_problem: Problem | None = None
+    lacks_label: bool = False  # A column may hold the classes, but is not named as the label.

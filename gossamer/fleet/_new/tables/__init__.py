@@ -5,7 +5,7 @@
 
 from gossamer.fleet._new.tables.dealing import BoardTables, deal, example_tables, thinned
 from gossamer.fleet._new.tables.finding import EXPORTS, find_files, find_tables, labels_beside
-from gossamer.fleet._new.tables.labels import LabelChoice
+from gossamer.fleet._new.tables.labels import LabelChoice, LabelKindError, UnnamedLabelError
 from gossamer.fleet._new.tables.quantity import stray_warnings
 from gossamer.fleet._new.tables.reading import read_tables
 from gossamer.fleet._new.tables.samples import listed
@@ -28,6 +28,8 @@ __all__ = [
     "TEST_FILE",
     "BoardTables",
     "LabelChoice",
+    "LabelKindError",
+    "UnnamedLabelError",
     "board_file",
     "deal",
     "example_tables",

@@ -1,20 +1,42 @@
-"""Find the column that an option names, and describe a guess at the label with its alternatives."""
+"""Find the columns that an option names, and list those that could be the label."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer._system import quoted
-from gossamer.fleet._new.tables.samples import listed
+from gossamer.errors import ExperimentError, Problem
 from gossamer.models.files import FILENAME, NAMELESS, find_column, first_columns, is_empty, later_cells, layouts, roles
 
 _EXAMPLES: Final = 3
 _EXAMPLE_LETTERS: Final = 16
-_NAMES_SHOWN: Final = 24
 _LINES_AT_ENDS: Final = 20  # Of a wider table, so many of the first and of the last columns are listed.
+
+
+LABEL_PLACE: Final = "with --label"
+OR_FILE_NAMES: Final = f"; if each file holds one class, add --label {FILENAME}"
+
+
+class UnnamedLabelError(ExperimentError):
+    """The `files` have no column `label`, and no option names another."""
+
+    def __init__(self, problems: Iterable[Problem], files: Sequence[Path]) -> None:
+        super().__init__(problems)
+        self.files = files
+
+
+class LabelKindError(ExperimentError):
+    """The labels are whole numbers that could be classes or a quantity."""
+
+
+def label_columns(asked: str, file: Path) -> str | tuple[str, ...]:
+    """Return the column that --label names, or its columns if it lists one for each class."""
+    names = [name for name, _ in first_columns(file, asked)]
+    if "," not in asked or find_column(asked, names):
+        return column_named(asked, file)
+    return tuple(dict.fromkeys(column_named(part.strip(), file) for part in asked.split(",") if part.strip())) or asked
 
 
 def column_named(asked: str, file: Path) -> str:
@@ -26,13 +48,9 @@ def column_named(asked: str, file: Path) -> str:
 
 @dataclass(frozen=True)
 class LabelChoice:
-    """The files of a user who has not named the label, and the `guess` at it.
-
-    That is a column, or empty if the paths name the classes, or None if no guess could be read.
-    """
+    """The files of a user who has not named the label."""
 
     files: Sequence[Path]
-    guess: str | None
 
     def columns(self) -> list[tuple[int, str, Sequence[str]]]:
         """Return the number, the name and the first cells of each column that has a name and values."""
@@ -46,9 +64,12 @@ class LabelChoice:
         ]
 
     def offers(self, label: str) -> bool:
-        """Tell whether a label names a column of the first file, or a part of the paths."""
+        """Tell whether a label names columns of the first file, or a part of the paths."""
         names = [name for name, _ in first_columns(self.files[0], label)]
-        return column_named(label, self.files[0]) in names or bool(layouts.PATH_LABEL.fullmatch(label))
+        asked = label_columns(label, self.files[0])
+        return set([asked] if isinstance(asked, str) else asked) <= set(names) or bool(
+            layouts.PATH_LABEL.fullmatch(label)
+        )
 
     def listing(self) -> list[str]:
         """Return a line for each column, with its number and a few of its values."""
@@ -59,26 +80,7 @@ class LabelChoice:
         ]
         if (hidden := len(lines) - 2 * _LINES_AT_ENDS) > 1:
             lines[_LINES_AT_ENDS:-_LINES_AT_ENDS] = [f"      ... and {hidden:,} more"]
-        return lines + [f"      {FILENAME}, if each file holds one class"] * (len(self.files) > 1)
-
-    @property
-    def guess_text(self) -> str:
-        """Name the guess."""
-        return f"column {self.guess!r}" if self.guess else "the files' paths"
-
-    def warning(self) -> str:
-        """Name the guess, the alternatives and the option."""
-        others = [roles.feature_name(name) for _, name, _ in self.columns() if name != self.guess]
-        if len(others) > _NAMES_SHOWN:  # The label of a wide table stands at one of its ends.
-            ends = _NAMES_SHOWN // 2
-            others[ends:-ends] = ["..."]
-        others += [f"{FILENAME} (a class per file)"] * (bool(self.guess) and len(self.files) > 1)
-        confirm = f"--label {quoted(self.guess)}" if self.guess else f"--label {FILENAME} or foldername"
-        return (
-            f"warning: the label was guessed, and boards learn {self.guess_text}. If that is wrong, delete the "
-            f"project's folder and make it again with --label and one of: {listed(others, len(others))}. "
-            f"{confirm} confirms the guess."
-        )
+        return lines + ([f"      {FILENAME}, if each file holds one class"] if len(self.files) > 1 else [])
 
 
 def _examples(cells: Sequence[str]) -> str:

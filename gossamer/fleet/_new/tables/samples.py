@@ -30,7 +30,6 @@ class Samples:
     is_reversed: bool = False  # The newest row is the first.
     target: str = ""  # The column of a numeric target. It is then the only class, and `targets` has its values.
     targets: NDArray[np.float32] | None = None
-    guessed_label: str | None = None  # The column that was taken for the label, or empty if the paths were.
     specimen_column: str = ""  # The user has said that this column names what was measured.
     specimens: Mapping[str, NDArray[np.int64]] = field(default_factory=dict)  # By each column that may name them.
     clocks: tuple[str, ...] = ()  # These columns were left out as times or counters.
