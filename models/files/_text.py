@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import io
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,6 +18,7 @@ from gossamer.models.files._findings import Findings, UnreadableError
 
 _SERIAL_LOG: Final = ".log"
 _WORKBOOK_MARKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+_UNMARKED_UTF16: Final = re.compile(rb"\0?(?:[^\0]\0){4}")  # It passes for UTF-8 with zero bytes between the letters.
 _CHUNK: Final = 1 << 20
 
 
@@ -47,10 +49,7 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings) -> Text:
     is_log = split_name(Path(findings.where))[1] == _SERIAL_LOG
     encoding, decoder = UTF8, None
     line, last = 1, "\n"
-    with source() as stream:
-        if stream.read(4) in _WORKBOOK_MARKS:
-            findings.say("is a workbook or an archive", f"{WORKBOOK_FIX}, or unpack it")
-            raise UnreadableError
+    _check_start(source, findings)
     with source() as stream:
         try:
             while piece := read_piece(stream, _CHUNK):
@@ -67,6 +66,18 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings) -> Text:
             findings.say(f"is not UTF-8 text, in line {line}", mend)
             raise UnreadableError from error
     return Text(source, encoding, last in "\r\n")
+
+
+def _check_start(source: Callable[[], IO[bytes]], findings: Findings) -> None:
+    """Refuse the files that would be decoded, but not into a text. Raises: UnreadableError."""
+    with source() as stream:
+        start = stream.read(16)
+    if start.startswith(_WORKBOOK_MARKS):
+        findings.say("is a workbook or an archive", f"{WORKBOOK_FIX}, or unpack it")
+        raise UnreadableError
+    if _UNMARKED_UTF16.match(start):
+        findings.say("has zero bytes between its letters, like UTF-16 without a byte order mark", SAVE_AS_UTF8)
+        raise UnreadableError
 
 
 def _encoding_of(piece: bytes, is_log: bool, findings: Findings) -> str:

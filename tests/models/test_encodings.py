@@ -87,6 +87,11 @@ def test_a_text_of_no_encoding_is_refused_by_line(content, line):
     assert mentions(refusal(content), f"line {line};", "save it as UTF-8", ".log")
 
 
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_utf_16_without_a_byte_order_mark_is_refused(encoding):
+    assert mentions(refusal("t,label\n1,a\n".encode(encoding)), "UTF-16", "save it as UTF-8")
+
+
 def test_a_small_file_of_no_encoding_is_refused(tmp_path):
     (tmp_path / "labels.txt").write_bytes(b"1\t2\t\x81\n")
     with pytest.raises(RunError, match="save it as UTF-8"):
