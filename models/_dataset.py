@@ -58,6 +58,7 @@ class Dataset:
     targets: NDArray[Any] | None = None
     target_names: tuple[str, ...] = ()
     scaling: Scaling | None = None  # how `x` was made of the original features
+    unclipped: NDArray[Any] | None = None  # [n, d]: the original features, if `scaling` has clipped some.
     objects: Objects | None = None  # in the images; a detector's grid makes targets of them
     axes: tuple[int, ...] = ()  # of one sample, where it came as an array
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
@@ -68,6 +69,13 @@ class Dataset:
     stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
     is_reversed: bool = False  # The dates of all files run backwards.
     target_scaling: tuple[float, ...] = ()  # The means and the spreads of numeric targets, if they are not fitted.
+
+    def original_features(self, rows: slice = slice(None)) -> NDArray[np.float64]:
+        """Return features in the units of the user's data, with their error codes."""
+        if self.unclipped is not None:
+            return self.unclipped[rows].astype(np.float64)
+        values = self.x[rows].astype(np.float64)
+        return values if self.scaling is None else values * self.scaling.divisor + self.scaling.shift
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

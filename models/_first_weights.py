@@ -12,7 +12,7 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._util.interface import Interface
+from gossamer._util.interface import F64, Interface
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment, as_toml_line
 from gossamer.experiment._kept_files import GIVEN
@@ -20,9 +20,10 @@ from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
 from gossamer.job import Job
 from gossamer.models._dataset import Dataset
 from gossamer.models._describing import interface_of
+from gossamer.models._error_codes import LIMIT_DEVIATIONS
 from gossamer.models._inference import Inference, Samples
 from gossamer.models._rescaling import FoldingError, for_inputs, for_targets, is_scaled, last_linear_block, scale_alike
-from gossamer.models._scaling import Scaling
+from gossamer.models._scaling import FLOAT32_MAX, Scaling
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import F32, Block, Model
 
@@ -173,7 +174,7 @@ def _has_units(interface: Interface) -> bool:
 def _with_inputs(experiment: Experiment, dataset: Dataset, trained: Interface) -> Dataset:
     own, asked = interface_of(experiment, dataset), experiment.data.scaling
     _check_columns(own, trained)
-    if scale_alike(own, trained):
+    if scale_alike(own, trained) and own.limits is None and trained.limits is None:
         return dataset
     is_same_kind = is_scaled(own) and is_scaled(trained) and own.by_sample == trained.by_sample
     if is_same_kind or (asked == "auto" and is_scaled(trained)):
@@ -209,14 +210,24 @@ def _rescaled(dataset: Dataset, trained: Interface) -> Dataset:
     dataset = replace(dataset, notes=notes)
     if dataset.x.dtype == np.uint8 and trained.shift is None:
         return replace(dataset, feature_scale=trained.feature_scale, feature_offset=trained.feature_offset)
-    values = dataset.x.astype(np.float64)
-    if dataset.scaling is not None:
-        values = values * dataset.scaling.divisor + dataset.scaling.shift
-    scaling = Scaling(*trained.affine(), trained.by_sample)
-    largest = np.finfo(np.float32).max
+    scaling = Scaling(*trained.affine(), trained.by_sample, _limits(dataset, trained))
     with np.errstate(over="ignore"):
-        x = scaling.apply(values).clip(-largest, largest)
-    return replace(dataset, x=x, scaling=scaling if is_scaled(trained) else None, feature_scale=1.0, feature_offset=0.0)
+        x = scaling.apply(dataset.original_features()).clip(-FLOAT32_MAX, FLOAT32_MAX)
+    kept = scaling if is_scaled(trained) or scaling.limits is not None else None
+    return replace(dataset, x=x, scaling=kept, feature_scale=1.0, feature_offset=0.0)
+
+
+def _limits(dataset: Dataset, trained: Interface) -> F64 | None:
+    """Return the limits of the first weights, and add some for features that have error codes only in the data."""
+    if dataset.scaling is None or dataset.scaling.limits is None or trained.by_sample:
+        return trained.limits
+    centre, unit = trained.affine()
+    low, high = dataset.scaling.limits
+    # They also cover the readings that the weights were trained on.
+    added = np.array(
+        [np.minimum(low, centre - LIMIT_DEVIATIONS * unit), np.maximum(high, centre + LIMIT_DEVIATIONS * unit)]
+    )
+    return added if trained.limits is None else np.where(np.abs(trained.limits) < FLOAT32_MAX, trained.limits, added)
 
 
 def _converts_targets(network: Model, trained: tuple[float, ...]) -> bool:

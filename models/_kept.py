@@ -22,7 +22,7 @@ from gossamer.experiment import Experiment
 from gossamer.job import Job
 from gossamer.models.prepare import deal, job_of
 
-_FORMAT: Final = 1
+_FORMAT: Final = 2  # Format 1 is the same without limits in the interface, and is written if there are none.
 _SAMPLES: Final = (16, 1000)  # The least and the most that are kept, of the training and of the test samples each.
 _SAMPLES_BYTES: Final = 1 << 20
 
@@ -31,7 +31,9 @@ def dump_kept(job: Job) -> bytes:
     """Return the contents of the file. Raises GossamerError."""
     few = _with_few_samples(job)
     ((x, y),) = few.shards
-    about = json.dumps({"format": _FORMAT, "interface": job.interface().stored(), "config": dict(job.config)}).encode()
+    interface = job.interface()
+    number = 1 if interface.limits is None else _FORMAT
+    about = json.dumps({"format": number, "interface": interface.stored(), "config": dict(job.config)}).encode()
     content = io.BytesIO()
     np.savez(content, about=about, given=job.given, x=x, y=y, test_x=few.test_x, test_y=few.test_y)
     return content.getvalue()

@@ -33,7 +33,7 @@ def restandardized(dataset: Dataset, held_out: Indices) -> Dataset:
     """Replace the scaling of a built-in set, if it has one, by that of the held-out samples."""
     if dataset.scaling is None:
         return dataset
-    values = dataset.x * dataset.scaling.divisor + dataset.scaling.shift
+    values = dataset.original_features()
     scaling = Scaling.standard(values[held_out])
     return replace(dataset, x=scaling.apply(values), scaling=scaling)
 

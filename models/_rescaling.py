@@ -20,7 +20,7 @@ class FoldingError(Exception):
 
 
 def scale_alike(first: Interface, second: Interface) -> bool:
-    """Tell whether a model reads the same values through both."""
+    """Tell whether a model reads the same values through both, within their limits."""
     return first.by_sample == second.by_sample and np.array_equal(first.affine(), second.affine())
 
 
@@ -36,6 +36,8 @@ def unscaled_targets(count: int) -> tuple[float, ...]:
 
 def for_inputs(model: Model, values: F32, old: Interface, new: Interface) -> F32:
     """Return all parameters, changed to compute the same from inputs with a new scaling. Raises FoldingError."""
+    if old.limits is not None and new.limits is None:
+        raise FoldingError("no layer can clip the error codes that the training data had")
     if scale_alike(old, new):
         return values
     if old.by_sample or new.by_sample:

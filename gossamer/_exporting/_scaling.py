@@ -42,6 +42,8 @@ def header_of(name: str, interface: Interface) -> bytes:
 def scaled_as_in_c(interface: Interface, sample: F32) -> F32:
     """Return the real numbers that NAME_scale_input makes of a flat sample, with the same roundings."""
     values = sample[interface.positions]
+    if interface.limits is not None:
+        values = values.clip(*interface.limits.astype(np.float32))
     centre, unit = (np.asarray(part, np.float32) for part in interface.affine())
     if interface.by_sample:
         mean = squares = np.float32(0)
@@ -69,6 +71,16 @@ def _body(name: str, interface: Interface) -> Iterator[str]:
         position = "positions[i]"
         yield from _table("uint32_t positions", map(str, interface.order))
     value = f"features[{position}]"
+    clipping = []
+    if interface.limits is not None:
+        yield "    /* The training data had error codes, which were clipped to these limits. */"
+        yield from _table("float lows", map(real, interface.limits[0].tolist()))
+        yield from _table("float highs", map(real, interface.limits[1].tolist()))
+        clipping = [
+            f"        const float given = {value};",
+            "        const float clipped = given < lows[i] ? lows[i] : given > highs[i] ? highs[i] : given;",
+        ]
+        value = "clipped"
     if interface.by_sample:
         yield "    float mean = 0.0f;"
         yield "    float squares = 0.0f;"
@@ -86,6 +98,7 @@ def _body(name: str, interface: Interface) -> Iterator[str]:
     elif centre[0] != 0 or unit[0] != 1:
         value = f"({value} - {real(float(centre[0]))}) / {real(float(unit[0]))}"
     yield loop
+    yield from clipping
     yield f"        {name}_set_in(in, i, {value});"
     yield "    }"
 

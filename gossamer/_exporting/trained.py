@@ -33,11 +33,11 @@ class Trained:
         if interface is None:
             return {}
         if (count := program.graph.inputs[0].size) != interface.width:
-            whole = np.stack(interface.affine())
+            whole = np.stack([*interface.affine(), *(() if interface.limits is None else interface.limits)])
             step = whole[:, np.arange(count) % interface.width]
             if interface.by_sample or not np.array_equal(step[:, np.arange(interface.width) % count], whole):
                 what = "the run scaled the readings by their position in a window or by the whole window"
                 raise GossamerError(what, "--stream", 'train it with data.scaling = "global" or "none"')
-            interface = Interface((count,), shift=step[0], divisor=step[1])
+            interface = Interface((count,), shift=step[0], divisor=step[1], limits=step[2:] if len(step) > 2 else None)
             note(f"{name}_scale_input takes the {count} numbers of one step, with the channels last")
         return {f"{name}_scaling.h": header_of(name, interface)}

@@ -186,9 +186,7 @@ def _related(dataset: Dataset, watcher: Watcher) -> tuple[I64, I64 | None, str, 
 
 def _overlap(dataset: Dataset) -> int:
     """Return how many consecutive samples share a reading, if most of the first ones are shifted copies."""
-    x = dataset.x[:_ROWS_COMPARED].astype(np.float64)
-    if dataset.scaling is not None:
-        x = x * dataset.scaling.divisor + dataset.scaling.shift
+    x = dataset.original_features(slice(_ROWS_COMPARED))
     tolerance = 1e-5 * np.abs(x).max()
     changes = np.abs(np.diff(x[1:], axis=1)) > tolerance  # a constant background matches at any shift
     for shift in range(1, x.shape[1] - _CHANGES_MIN):

@@ -16,8 +16,8 @@ F64 = NDArray[np.float64]
 class Interface:
     """The way from a sample in the user's form and units to a model's d inputs, and the names of its outputs.
 
-    A sample is flattened and rearranged by `order`. Nodes store `(value - shift) / divisor`, and the model reads
-    `stored * feature_scale + feature_offset`. All arrays are in the order in which the model reads.
+    A sample is flattened, rearranged by `order`, and clipped to `limits`. Nodes store `(value - shift) / divisor`, and
+    the model reads `stored * feature_scale + feature_offset`. All arrays are in the order in which the model reads.
     """
 
     shape: tuple[int, ...]  # of a sample as it was given; (d,) for the row of a table
@@ -34,6 +34,7 @@ class Interface:
     prescaled_set: str | None = None  # The name of a built-in set whose original units are not known.
     front: Mapping[str, Any] | None = None  # The front end, if the samples are the features of a fleet's boards.
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain with which those boards made bytes, [2, d].
+    limits: F64 | None = None  # The least and the greatest values, [2, d], if the data had error codes.
 
     @property
     def width(self) -> int:
@@ -54,12 +55,14 @@ class Interface:
     def stored(self) -> dict[str, Any]:
         """Return the values as JSON takes them."""
         values = {field.name: getattr(self, field.name) for field in fields(self)}
+        if self.limits is None:  # Such a file can also be read by releases that know no limits.
+            del values["limits"]
         return {name: value.tolist() if isinstance(value, np.ndarray) else value for name, value in values.items()}
 
     @classmethod
     def from_stored(cls, stored: Mapping[str, Any]) -> Self:
         """Read what `stored` returned. Raises TypeError, ValueError."""
-        types = {"shift": np.float64, "divisor": np.float64, "board_scaling": np.float32}
+        types = {"shift": np.float64, "divisor": np.float64, "limits": np.float64, "board_scaling": np.float32}
         values = dict(stored)
         for name, value in stored.items():
             if isinstance(value, list):

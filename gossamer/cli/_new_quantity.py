@@ -23,7 +23,7 @@ from gossamer.fleet._new.quantity_files import (
     write_linear_layer,
     write_ranges,
 )
-from gossamer.fleet._new.tables import BoardTables, stray_warnings, write_reach, write_weights
+from gossamer.fleet._new.tables import BoardTables, write_reach, write_weights
 from gossamer.fleet._new.with_samples import write_samples
 from gossamer.fleet._scoring.errors import error_lines, error_warnings, reference_errors
 from gossamer.fleet._traces.targets import TARGET, full_rows
@@ -52,7 +52,7 @@ def learn_quantity(
             *error_lines({}, references, len(taught)),
         ]
     reword_readme(fleet_file.parent)
-    return [*lines, *stray_warnings(samples), *_range_warnings(taught[:, TARGET], tests[:, TARGET])]
+    return [*lines, *_range_warnings(taught[:, TARGET], tests[:, TARGET])]
 
 
 def _range_warnings(taught: F32, tested: F32) -> Iterator[str]:

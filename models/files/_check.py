@@ -91,6 +91,7 @@ def check(
             targets=targets,
             target_names=target_names,
             scaling=scaled.scaling,
+            unclipped=scaled.unclipped,
             axes=raw.axes,
             is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
             is_reversed=set(raw.directions) == {-1},

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.interface import F64
+from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Confirmation
-from gossamer.models._scaling import Scaling, global_moments
+from gossamer.models._error_codes import code_limits, codes_by_column, without
+from gossamer.models._scaling import FLOAT32_MAX, Scaling, global_moments, moments
 from gossamer.models.files._findings import Findings
 from gossamer.models.files._raw import Raw
 from gossamer.spec._tasks import TaskDefinition
 
-_FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
+_CODES_SHOWN: Final = 3
 _BYTE: Final = 1 / 255
 _BYTES_FEW: Final = 32  # images that end below are no images of 256 greys
 _Rows = NDArray[Any] | slice
@@ -29,6 +33,7 @@ class Scaled:
     scale: float
     offset: float
     scaling: Scaling | None
+    unclipped: NDArray[Any] | None  # The original features, if the scaling has limits.
 
 
 def scale_features(
@@ -45,10 +50,10 @@ def scale_features(
 
     With `is_private`, no other row has any influence on the scaling.
     """
-    inspected: _Rows = fitted if is_private else slice(None)  # The kind of scaling is chosen on these rows.
-    features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), fitted, findings)
+    inspected: _Rows = fitted if is_private else slice(None)  # These rows show the kind of scaling and the error codes.
+    features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), inspected, fitted, findings)
     if is_private and scaling is not None:  # A private value may lie far outside those that were fitted.
-        features = features.clip(-_FLOAT32_MAX, _FLOAT32_MAX)
+        features = features.clip(-FLOAT32_MAX, FLOAT32_MAX)
     if features.dtype == np.uint8 and scale == _BYTE:
         scale = _of_few_values(features[inspected], data, findings)
     offset = 0.0
@@ -56,7 +61,7 @@ def scale_features(
         mean, deviation = global_moments(features[fitted])
         scale = 1 / deviation
         offset = -mean / deviation
-    return Scaled(features, scale, offset, scaling)
+    return Scaled(features, scale, offset, scaling, None if scaling is None or scaling.limits is None else x)
 
 
 def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None) -> str:
@@ -71,7 +76,7 @@ def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None)
 
 
 def _scaled(
-    x: NDArray[Any], raw: Raw, scaling: str, fitted: _Rows, findings: Findings
+    x: NDArray[Any], raw: Raw, scaling: str, inspected: _Rows, fitted: _Rows, findings: Findings
 ) -> tuple[NDArray[Any], float, Scaling | None]:
     """Return the features as nodes store them, what a model multiplies them by, and how they were scaled.
 
@@ -87,23 +92,39 @@ def _scaled(
         case "sample" if x.shape[1] == 1:
             findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
     values = x.astype(np.float64)
-    how = _fitted(scaling, values[fitted])
+    how = _fitted(scaling, values, inspected, fitted, findings, raw)
     with np.errstate(over="ignore"):  # Infinite features are clipped or refused later.
         return how.apply(values), 1.0, how
 
 
-def _fitted(scaling: str, values: NDArray[np.float64]) -> Scaling:
+def _fitted(scaling: str, values: F64, inspected: _Rows, fitted: _Rows, findings: Findings, raw: Raw) -> Scaling:
+    """Fit a scaling to the rows `fitted`, without the error codes that the rows `inspected` show."""
     width = values.shape[1]
-    match scaling:
-        case "standard":
-            return Scaling.standard(values)
-        case "global":
-            mean, deviation = global_moments(values)
-            return Scaling(np.full(width, mean), np.full(width, deviation))
-        case "sample":
-            return Scaling(np.zeros(width), np.ones(width), by_sample=True)
-    low, high = values.min(axis=0), values.max(axis=0)
-    return Scaling(low, np.where(high > low, high - low, 1))
+    if scaling == "sample":
+        return Scaling(np.zeros(width), np.ones(width), by_sample=True)
+    shown, used, names = values[inspected], values[fitted], raw.columns
+    if scaling == "global":  # All features count as one column.
+        shown, used, names = shown.reshape(-1, 1), used.reshape(-1, 1), ["the features"]
+    codes = codes_by_column(shown)
+    constants = np.empty((2, len(names)))
+    for at, column in enumerate(used.T):
+        readings = without(codes[at], column) if at in codes else column
+        if not len(readings):  # The sensor works only in the test rows.
+            readings = column.clip(*code_limits(shown, {at: codes[at]})[:, at])
+        constants[:, at] = (readings.min(), np.ptp(readings) or 1) if scaling == "range" else moments(readings.tolist())
+    shift, divisor = np.broadcast_to(constants, (2, width)).copy()
+    if not codes:
+        return Scaling(shift, divisor)
+    findings.note(_codes_note(codes, names))
+    return Scaling(shift, divisor, limits=np.broadcast_to(code_limits(shown, codes), (2, width)).copy())
+
+
+def _codes_note(codes: Mapping[int, F64], names: Sequence[str]) -> Confirmation:
+    parts = [f"{' and '.join(f'{code:.8g}' for code in own)} in {names[at]}" for at, own in codes.items()]
+    more = f", and others in {counted(len(parts) - _CODES_SHOWN, 'more column')}" if len(parts) > _CODES_SHOWN else ""
+    return Confirmation(
+        f"error codes are left out of the scaling, and clipped: {', '.join(parts[:_CODES_SHOWN])}{more}"
+    )
 
 
 def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) -> float:

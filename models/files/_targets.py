@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.models._error_codes import codes_by_column, looks_like_code
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Raw
 from gossamer.spec._tasks import Array, TaskDefinition
 
 _ROUNDING: Final = 0.01  # of a target's range, which storing it may change it by
+_APART: Final = 0.25  # Rows stand apart if a feature lies beyond its range in the others by this share of that range.
 
 
 def read_targets(raw: Raw, task: TaskDefinition, findings: Findings) -> tuple[NDArray[np.float64], tuple[str, ...]]:
@@ -38,9 +40,30 @@ def read_targets(raw: Raw, task: TaskDefinition, findings: Findings) -> tuple[ND
     refuse(np.isinf(targets), "an infinite value", "fill in or leave out these samples")
     for wrong, what, mend in task.wrong_targets(targets):
         refuse(wrong, what, mend)
+    if not findings and not task.has_grid:
+        _refuse_codes(raw.x, targets, names, findings)
     if not findings:
         _check_spread(targets, task, names, findings)
     return targets, tuple(names)
+
+
+def _refuse_codes(x: NDArray[Any], targets: NDArray[np.float64], names: list[str], findings: Findings) -> None:
+    """Refuse the targets' error codes. A lone value that the features account for, such as a set point, is none."""
+    for at, codes in codes_by_column(targets).items():
+        column = targets[:, at]
+        is_reading = ~np.isin(column, codes)
+        others = x[is_reading]
+        low, high = others.min(axis=0).astype(np.float64), others.max(axis=0).astype(np.float64)
+        for code in codes.tolist():
+            rows = np.flatnonzero(column == code)
+            usual = np.median(x[rows], axis=0)
+            is_evidence = np.maximum(low - usual, usual - high) > _APART * (high - low)
+            if looks_like_code(code, len(rows), column[is_reading].min()):
+                is_evidence &= np.ptp(x[rows], axis=0) > 0  # A constant is a flag or a code of the same failure.
+            if not is_evidence.any():
+                readings = f"{column[is_reading].min():g} to {column[is_reading].max():g}"
+                what = f"{code:.8g}, an error code far from its readings of {readings},"
+                findings.at(f"target {names[at]!r}", rows.tolist(), what, "empty these cells, or delete their rows")
 
 
 def _check_spread(targets: NDArray[np.float64], task: TaskDefinition, names: list[str], findings: Findings) -> None:

@@ -19,7 +19,7 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.regression import answers_to
 from gossamer.fleet._new.quantity_preview import is_linear, wider_scaling
-from gossamer.fleet._new.tables import deal, read_tables, stray_warnings
+from gossamer.fleet._new.tables import deal, read_tables
 from gossamer.fleet._traces.targets import full_rows
 from gossamer.fleet._weights.starting import read_given
 from gossamer.native import FIRMWARE
@@ -182,20 +182,6 @@ def test_a_sweep_is_tested_throughout_unless_it_has_times():
     for columns, last in (["adc"], 4), (["adc", "time"], 240):
         table = write("sweep.csv", [*columns, "y"], x[:, : len(columns)], -np.sort(Y))
         assert deal(read_tables([table], "y")).tests[0] == last
-
-
-def test_stray_values_are_named():
-    assert not list(stray_warnings(read(Y)))
-    typo, code = np.where(np.arange(300) == 9, 51234.5, Y), np.where(np.arange(300) % 10, Y, -200)
-    assert mentions(stray_warnings(read(typo)), "level has 51234.5 in 1 row", "delete their rows")
-    assert mentions(stray_warnings(read(code)), "level has -200 in 30 rows", f"to {Y[np.arange(300) % 10 > 0].max():g}")
-
-
-def test_every_column_with_stray_values_is_named():
-    x = np.tile(X[:, 1:], 4) + RANDOM.rand(300, 4)
-    x[5] = -200
-    samples = read_tables([write("t.csv", "abcdy", x, Y)], "y")
-    assert mentions(stray_warnings(samples), "a has -200", "c has -200", "such values in d;", "--column -NAME")
 
 
 def test_fractions_that_cannot_be_learned_get_their_own_reason():

@@ -1,4 +1,4 @@
-"""Repeated measurements do not flatter a score unnoticed, and missing values are named or left out."""
+"""Repeated measurements do not flatter a score unnoticed, and missing values are left out."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from sklearn.datasets import load_diabetes, load_wine
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._new.tables import deal, read_tables, specimen_warnings, stray_warnings
+from gossamer.fleet._new.tables import deal, read_tables, specimen_warnings
 from tests.messages import mentions
 from tests.new.test_guesses import write
 
@@ -105,26 +105,6 @@ def test_the_command_warns_and_its_advice_gives_an_honest_score(capsys):
     assert main(["new", "q", "--from", "arduino", "t.csv", "--specimen", "fruit"]) == 0
     said = capsys.readouterr().out
     assert "--specimen" not in said and "hardly better than the mean" in said
-
-
-def strays(targets):
-    return list(stray_warnings(dealt("sensor,level", SENSOR[: len(targets)], targets).samples))
-
-
-@pytest.mark.parametrize(("code", "offset"), [(-200, 0), (-1, 0), (-999, -100), (9999, 5000), (999, 2000)])
-def test_a_code_is_named_even_in_a_target_with_a_long_tail(code, offset):
-    assert mentions(strays(np.where(np.arange(400) % 20, LEVEL + offset, code)), f"level has {code} in 20 rows")
-
-
-def test_a_rare_negative_value_is_a_code_only_beyond_a_gap():
-    rounded = np.arange(400) // 10 + 0.5
-    assert mentions(strays(np.where(np.arange(400) % 100, rounded, -9)), "level has -9 in 4 rows")
-    assert not strays(rounded - 1)
-
-
-def test_ordinary_extremes_are_no_codes():
-    assert not strays(LEVEL) and not strays(np.where(np.arange(400) % 4, LEVEL + 200, 0))
-    assert not strays(np.where(BRIX == BRIX.min(), 5, BRIX)) and not strays(LEVEL.clip(80, 400))
 
 
 def log(is_off, other):

@@ -29,6 +29,7 @@ from gossamer.fleet._traces.targets import (
     stored_inputs,
     stored_rows,
 )
+from gossamer.models._error_codes import codes_by_column
 from gossamer.spec._fronts import F32
 
 _FOLDS: Final = 5
@@ -41,8 +42,11 @@ _NARROW_GAIN: Final = 0.98  # Clipping must lower the error by more than this, s
 
 
 def wider_scaling(scaling: F32, taught: F32) -> F32 | None:
-    """Return a scaling that clips none of these full rows, unless it is not needed or validates worse."""
-    wide = covering(scaling, taught)
+    """Return a scaling that clips only the error codes of these full rows, unless it is needless or validates worse."""
+    readings = taught.copy()
+    for at, codes in codes_by_column(taught[:, :TARGET]).items():
+        readings[np.isin(taught[:, at], codes), at] = scaling[0, at]
+    wide = covering(scaling, readings)
     if np.array_equal(wide, scaling) or len(taught) < 2 * _FOLDS:
         return None
     return None if _validate(scaling, taught) < _NARROW_GAIN * _validate(wide, taught) else wide

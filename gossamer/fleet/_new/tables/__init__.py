@@ -6,7 +6,6 @@
 from gossamer.fleet._new.tables.dealing import BoardTables, deal, example_tables, thinned
 from gossamer.fleet._new.tables.finding import EXPORTS, find_files, find_tables, labels_beside
 from gossamer.fleet._new.tables.labels import LabelChoice, LabelKindError, UnnamedLabelError
-from gossamer.fleet._new.tables.quantity import stray_warnings
 from gossamer.fleet._new.tables.reading import read_tables
 from gossamer.fleet._new.tables.samples import listed
 from gossamer.fleet._new.tables.specimens import specimen_warnings
@@ -39,7 +38,6 @@ __all__ = [
     "listed",
     "read_tables",
     "specimen_warnings",
-    "stray_warnings",
     "thinned",
     "write_keep",
     "write_min_accuracy",
