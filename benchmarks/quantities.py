@@ -154,7 +154,9 @@ class Setting:
             with tempfile.TemporaryDirectory() as scratch:
                 files = _write_tables(Path(scratch), taught, taught[:20])
                 kept = [word for column in _names(taught) for word in ("--column", f"+{column}")]
-                _call("new", folder, "--from", "arduino", "--as", "number", *files, *kept, *options)
+                _call(
+                    "new", folder, "--from", "arduino", "--as", "number", "--label", "target", *files, *kept, *options
+                )
         return self._load(folder)
 
     def run(self, taught: F32) -> Path:

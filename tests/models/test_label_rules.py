@@ -5,6 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+import gossamer
 from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
@@ -88,6 +89,12 @@ def test_a_written_task_or_list_of_classes_settles_it():
         assert models.deal(load_experiment(Path(file))).dataset.class_names == tuple(classes)
 
 
+def test_fit_takes_the_option_that_it_names(capsys):
+    write("t.csv", "transit,pulse,label", TRANSIT, NOISE[:110, 0], PRESSURE.astype(str))
+    assert main(["fit", "t.csv", "--set", "train.task=classification", "--set", "model.input=[3,1,1]"]) == 2
+    assert mentions(capsys.readouterr().err, "a sample has 2 features")  # This is checked after the labels.
+
+
 def kind_of(x, values):
     write("t.csv", ",".join([*"abc"[: x.shape[1]], "label"]), x.round(3), np.asarray(values).astype(str))
     findings = Findings("t.csv", is_task_open=True)
@@ -115,8 +122,9 @@ STEPS = np.arange(30)
         pytest.param(around(PLACES, STEPS, noise=15), "CLASSES", id="places that overlap"),
         pytest.param(around(PLACES, np.unique(PRESSURE)[:30]), "DOUBTFUL", id="the pressures of recognizable persons"),
         pytest.param(around(9.0 * STEPS[:, None], STEPS), "DOUBTFUL", id="places that are numbered in a row"),
+        pytest.param(around(9.0 * STEPS[:, None], STEPS + (STEPS > 7)), "DOUBTFUL", id="one of them is missing"),
         pytest.param(around(9.0 * STEPS[:, None], STEPS + 20), "QUANTITY", id="a precise thermometer"),
-        pytest.param(around(9.0 * STEPS[:, None], STEPS, noise=30), "QUANTITY", id="a rough count"),
+        pytest.param(around(9.0 * STEPS[:, None], STEPS, noise=50), "QUANTITY", id="a rough count"),
         pytest.param(around(9.0 * STEPS[:9, None], STEPS[:9] * 50), "DOUBTFUL", id="nine levels"),
         pytest.param(around(9.0 * STEPS[:8, None], STEPS[:8] * 50), "CLASSES", id="eight levels"),
         pytest.param(around(9.0 * STEPS[:16, None], STEPS[:16] + 1), "CLASSES", id="sixteen numbered classes"),
@@ -164,3 +172,16 @@ def test_the_units_of_test_files_and_of_targets_are_checked_too():
     file = experiment(["own.csv"], 'test_file = "other.csv"', 'task = "regression"', (3, 1))
     with pytest.raises(ExperimentError, match="two units"):
         models.deal(load_experiment(Path(file)))
+
+
+@pytest.mark.long
+def test_a_stored_run_whose_label_was_guessed_gives_its_model(capsys):
+    """Such a record states the default label, which its table lacks."""
+    write("t.csv", "a,b,site", NOISE, np.where(NOISE[:, 0] > 0, "north", "south"))
+    assert main(["run", experiment(["t.csv"], 'label = "site"'), "-o", "old"]) == 0
+    answers = gossamer.load("old").predict(NOISE)
+    record = Path("old/experiment.toml")
+    record.write_text(record.read_text().replace('label = "site"', 'label = "label"'))
+    assert np.array_equal(gossamer.load("old").predict(NOISE), answers)
+    assert main(["report", "old"]) == 0 and main(["models", "export", "old", "-o", "old.tflite"]) == 0
+    assert main(["run", str(record), "-o", "again"]) == 2 and "data.label" in capsys.readouterr().err

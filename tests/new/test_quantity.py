@@ -211,7 +211,7 @@ def made(tmp_path_factory):
     """A project of a curve. It is tested on 60 rows, on which a line is far off."""
     folder = tmp_path_factory.mktemp("quantity")
     files = [write(folder / name, ["temp", "pres", "lux"], X[at], Y[at]) for name, at in SPLIT.items()]
-    assert main(["new", str(folder / "p"), "--from", "arduino", "--with-samples", *map(str, files)]) == 0
+    assert main(["new", str(folder / "p"), "--from", "arduino", "--with-samples", "--label=lux", *map(str, files)]) == 0
     return folder / "p"
 
 
@@ -314,7 +314,7 @@ def test_an_experiment_predicts_the_fleet_and_becomes_one_again(project, capfd):
 @pytest.mark.parametrize(("rows", "is_few"), [(60, True), (240, False)])
 def test_an_experiment_on_few_rows_warns_that_boards_decay_more(rows, is_few, capfd):
     table = write("rows.csv", ["temp", "pres", "lux"], X[:rows], Y[:rows])
-    assert main(["new", "p", "--from", "arduino", "--blank", str(table)]) == 0
+    assert main(["new", "p", "--from", "arduino", "--blank", "--label=lux", str(table)]) == 0
     Path("e.toml").write_text(EXPERIMENT.format(nodes=4, rest='[data]\nfile = "p/fleet.toml"'))
     assert main(["run", "e.toml"]) == 0
     assert mentions(capfd.readouterr().err, "may not predict", "noisy targets") == is_few

@@ -82,7 +82,8 @@ def new(
             metavar="COLUMN",
             help="The tables' column of classes or of a quantity, by name or number, or the part of each path that"
             " names its class: `filename`, `foldername`, or a suggested value such as `filename:2`."
-            " [default: the column `label`; otherwise asked on a terminal, or guessed]",
+            " A list such as `a,b,c` names one column per class. [default: the column `label`, or a class per file;"
+            " otherwise asked on a terminal]",
             show_default=False,
         ),
     ] = None,

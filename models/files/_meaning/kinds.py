@@ -18,13 +18,13 @@ _Floats = NDArray[np.float64]
 _WORDS_MAX: Final = 0.1  # Labels count as numbers in spite of this share of words, such as `error`.
 _ALWAYS_CLASSES: Final = 8  # So few values are too few to validate a regression on unseen ones.
 _USUALLY_CLASSES: Final = 16
+_NUMBERED_SHARE: Final = 0.95  # A table may lack a few of the classes that are numbered from 0 or 1.
 _SLIPS_MAX: Final = 2  # Among few classes, so many may occur only once by mistake.
 _ROWS_PER_VALUE: Final = 5  # A frequent value, such as 0, must not decide alone.
 _FOLDS: Final = 5
 _TREES: Final = 30
 _SPLIT_FEATURES_MAX: Final = 32  # This bounds the time for wide tables.
-_RECOGNIZED_MIN: Final = 0.4  # A classifier is good if this share of the rows gets exactly its value.
-_CHANCE_DEVIATIONS: Final = 4  # It is of some use if it beats chance by so many standard deviations.
+_CHANCE_DEVIATIONS: Final = 4  # A classifier is of use if it beats chance by so many standard deviations.
 _ERROR_MAX: Final = 0.85  # An estimate is useful if it leaves at most this share of the mean's error.
 _JUMP: Final = 10  # A gap of more than this ends a series of numbers, as between rooms 112 and 201.
 _REGULAR_SHARE: Final = 0.8  # Codes are given out in equal steps, unlike the values of a few persons.
@@ -55,7 +55,7 @@ def check_kind(labels: Sequence[Any], x: NDArray[Any], column: str, findings: Fi
 
 def _kind_of_whole_numbers(x: NDArray[Any], values: _Floats, held: _Floats, counts: NDArray[np.intp]) -> LabelKind:
     """Judge `values` [n], which are NaN for words. `held` are the different ones, which occur `counts` times."""
-    is_numbering = held[0] in (0, 1) and held[-1] - held[0] == len(held) - 1
+    is_numbering = held[0] in (0, 1) and len(held) >= _NUMBERED_SHARE * (held[-1] - held[0] + 1)
     are_few = len(held) <= _USUALLY_CLASSES
     if len(held) <= _ALWAYS_CLASSES or (are_few and is_numbering):
         return LabelKind.CLASSES
@@ -65,7 +65,7 @@ def _kind_of_whole_numbers(x: NDArray[Any], values: _Floats, held: _Floats, coun
         return LabelKind.DOUBTFUL if is_doubtful else LabelKind.CLASSES
     if validation.estimates_unseen_values():
         # Similar classes often have neighbouring numbers.
-        return LabelKind.DOUBTFUL if is_numbering and validation.accuracy() >= _RECOGNIZED_MIN else LabelKind.QUANTITY
+        return LabelKind.DOUBTFUL if is_numbering and validation.beats_chance() else LabelKind.QUANTITY
     steps = np.unique(np.diff(held), return_counts=True)[1]
     if steps.max() >= _REGULAR_SHARE * steps.sum() and validation.beats_chance():
         return LabelKind.CLASSES
@@ -95,19 +95,15 @@ class _Validation:
         most = _ERROR_MAX * np.abs(_series_means(self._held)[self._ranks] - self._values).mean()
         return any(np.abs(estimate - self._values).mean() <= most for estimate in estimates)
 
-    def accuracy(self) -> float:
-        """Return the share of the rows to which a classifier gives exactly their value."""
+    def beats_chance(self) -> bool:
+        """Tell whether a classifier gives rows exactly their value clearly more often than chance does."""
         from sklearn.ensemble import ExtraTreesClassifier
 
         folds = np.arange(len(self._ranks)) % _FOLDS  # The rows are sorted by value, so this separates those of each.
         with warnings.catch_warnings(action="ignore", category=UserWarning):  # It suspects a regression, as we do.
             answers = self._predict(ExtraTreesClassifier(_TREES, random_state=0), self._ranks, folds)
-        return float(np.mean(answers == self._ranks))
-
-    def beats_chance(self) -> bool:
-        """Tell whether a classifier is clearly better than one that answers at random."""
         chance = 1 / len(self._held)
-        return bool(self.accuracy() > chance + _CHANCE_DEVIATIONS * np.sqrt(chance / len(self._ranks)))
+        return bool(np.mean(answers == self._ranks) > chance + _CHANCE_DEVIATIONS * np.sqrt(chance / len(self._ranks)))
 
     def _predict(self, model: Any, y: NDArray[Any], folds: NDArray[np.intp]) -> _Floats:
         """Return the answer to each row from a model that was trained on the other folds."""

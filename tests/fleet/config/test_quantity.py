@@ -145,6 +145,12 @@ def test_poor_errors_get_a_warning(error, words):
     assert mentions(warnings, words) if words else not warnings
 
 
+@pytest.mark.parametrize(("error", "count"), [(0.0006, 0), (0.3, 0), (0.4, 1)])
+@pytest.mark.parametrize(("linear", "forest"), [(1e-5, 1), (1, 1e-5)])
+def test_a_better_model_is_not_named_if_the_error_is_negligible(error, count, linear, forest):
+    assert len(list(error_warnings(estimates([error], linear=linear, forest=forest, mean=33)))) == count
+
+
 @pytest.mark.parametrize("unit", [1, 1e-12])
 def test_the_references_do_not_depend_on_the_units_or_the_order(unit):
     x = np.linspace(-1, 1, 201)[:, None]

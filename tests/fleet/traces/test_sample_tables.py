@@ -81,7 +81,8 @@ def test_rows_of_hundreds_of_features_without_times_or_names(tmp_path, capfd):
         name: "".join("7," * 297 + line.split(",", 297)[-1] for line in text.splitlines(True))
         for name, text in files.items()
     }
-    assert score(tmp_path, files, capfd, "fleet.front.channels=300") == [(12, 12)] * 2
+    options = "fleet.front.channels=300", 'fleet.traces.label=["301", "302", "303"]'
+    assert score(tmp_path, files, capfd, *options) == [(12, 12)] * 2
 
 
 def test_boards_are_taught_their_own_files_and_all_tested_on_the_test_file(tmp_path):
