@@ -41,8 +41,8 @@ def error_codes(column: NDArray[Any]) -> F64:
     """Return the values of a column [n] of finite numbers that are error codes, in ascending order."""
     distinct, counts = np.unique(column, return_counts=True)
     values = distinct.astype(np.float64)
-    choices = product(_before_gaps(values), _before_gaps(values[::-1]))
-    for low, high in sorted(choices, key=sum, reverse=True):
+    choices = sorted(product(_before_gaps(values), _before_gaps(values[::-1])), key=sum, reverse=True)
+    for low, high in choices[:-1]:  # The last choice has no codes.
         end = len(values) - high
         if end - low < 2:  # Beside a single other value, it is the state of a switch.
             continue
@@ -73,6 +73,11 @@ def code_limits(values: NDArray[Any], codes: Mapping[int, F64]) -> F64:
     return limits.clip(*no_limits(1))
 
 
+def clip_codes(values: NDArray[Any]) -> F64:
+    """Return features [n, d] in which error codes lie just beyond the readings, as a model gets them."""
+    return np.asarray(values.clip(*code_limits(values, codes_by_column(values))))
+
+
 def without(codes: F64, column: NDArray[Any]) -> NDArray[Any]:
     """Return the values of a column [n] that are none of these codes."""
     return column[~np.isin(column, codes)]
@@ -86,7 +91,7 @@ def looks_like_code(value: float, count: int, least_reading: float) -> bool:
 
 
 def _before_gaps(values: F64) -> list[int]:
-    """Return the numbers of leading values that a gap may separate from the others. Most columns have only 0."""
+    """Return the numbers of leading values that a gap may separate from the others, and 0."""
     steps = np.abs(np.diff(values[:_TAIL_ROWS_MIN])).tolist()
     inner = steps[:-_CODES_MAX]  # The last steps may lead to the codes at the other end.
     numbers = range(1, min(_CODES_MAX + 1, len(steps)))
@@ -97,23 +102,26 @@ def _are_codes(far: F64, far_counts: _Counts, readings: F64, counts: _Counts) ->
     """Tell whether the values at one end of a column, from the inside out, are codes beside these distinct readings."""
     if not len(far):
         return True
-    least, span, rows = float(readings[0]), readings[-1] - readings[0], int(counts.sum())
-    is_typical = np.array([looks_like_code(*one, least) for one in zip(far.tolist(), far_counts.tolist(), strict=True)])
+    least, span = float(readings[0]), readings[-1] - readings[0]
     gap = max(least - far[0], far[0] - readings[-1])
+    is_typical = [looks_like_code(*one, least) for one in zip(far.tolist(), far_counts.tolist(), strict=True)]
+    if not (is_typical[0] or gap > _GAP_SPANS * span) or not far.all():
+        return False
+    rows, far_rows = int(counts.sum()), int(far_counts.sum())
     is_lone = np.abs(np.diff(far, prepend=np.inf)) > max(span, gap / _GAP_STEPS)
-    is_rare = far_counts <= _SHARE_MAX * (rows + far_counts.sum())
-    if not far.all() or not (is_typical | (is_lone & is_rare)).all():
+    is_rare = far_counts <= _SHARE_MAX * (rows + far_rows)
+    if not (np.array(is_typical) | (is_lone & is_rare)).all():
         return False
     if far[0] < least:  # Mirror the column, so that its tail is at the upper end.
         readings, counts = -readings[::-1], counts[::-1]
     step = np.diff(readings[-_TAIL_ROWS_MIN:]).max()
     tail = _tail(readings, counts)
-    surprise = _surprise(tail, gap, int(far_counts.sum()))
+    surprise = _surprise(tail, gap, far_rows)
     if is_typical[0]:
         narrowest = _NEGATIVE_GAP_STEPS * step if far[0] < 0 <= least else max(_TYPICAL_GAP_STEPS * step, np.ptp(tail))
         return bool((gap > narrowest and surprise > _TYPICAL_SURPRISE) or gap > _TYPICAL_SPANS_ENOUGH * span)
     is_sparse = rows - counts.max() < min(_TAIL_ROWS_MIN, rows // 4)  # Too few rows show how far readings reach.
-    return bool(not is_sparse and gap > max(_GAP_STEPS * step, _GAP_SPANS * span) and surprise > _SURPRISE)
+    return bool(not is_sparse and gap > _GAP_STEPS * step and surprise > _SURPRISE)
 
 
 def _tail(readings: F64, counts: _Counts) -> F64:

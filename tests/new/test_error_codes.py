@@ -7,6 +7,7 @@ from gossamer.cli import main
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._image.row_tables import outdated_scaling, row_scaling
 from gossamer.fleet._new.quantity_preview import wider_scaling
+from gossamer.fleet._scoring.errors import reference_errors
 from gossamer.fleet._traces.targets import full_rows
 from tests.messages import mentions
 from tests.models.test_error_codes import CELSIUS, FAILED, HUMIDITY, ROOM, ROW, STATE, coded, write
@@ -40,7 +41,13 @@ def test_the_ranges_of_a_regression_are_not_widened_to_a_code():
     assert wide[1, 0] < scaling[1, 0] and wide[1, 1] == scaling[1, 1]
 
 
-def test_new_refuses_a_code_in_the_target(tmp_path, capsys):
-    table = write(tmp_path / "dust.csv", cheap=ROOM, dust=coded(ROOM / 2))
+def test_codes_do_not_make_the_linear_reference_look_bad():
+    rows = full_rows(np.c_[coded(CELSIUS, -99999), ROOM], CELSIUS)
+    assert reference_errors(rows[:800], rows[800:][~FAILED[800:]])["linear"] < 0.7 * CELSIUS.std()
+
+
+@pytest.mark.parametrize("dust", [ROOM / 2, (2 * ROOM).astype(int)], ids=["fractions", "whole numbers"])
+def test_new_refuses_a_code_in_the_target(dust, tmp_path, capsys):
+    table = write(tmp_path / "dust.csv", cheap=coded(ROOM, 65535, ROW % 9 == 0), dust=coded(dust))
     assert main(["new", str(tmp_path / "p"), "--from", "arduino", table, "--label", "dust"]) != 0
     assert mentions(capsys.readouterr().err, "'dust'", "-999", "error code") and not (tmp_path / "p").exists()

@@ -14,6 +14,7 @@ from gossamer._system import quoted
 from gossamer.fleet._traces.board import Trace
 from gossamer.fleet._traces.rows import NOBODY
 from gossamer.fleet._traces.targets import TARGET, rows_in
+from gossamer.models._error_codes import clip_codes
 from gossamer.spec._fronts import F32
 
 F64 = NDArray[np.float64]
@@ -92,6 +93,9 @@ def reference_errors(taught: F32, tests: F32) -> dict[str, float]:
     from sklearn.ensemble import RandomForestRegressor  # These imports take a second.
     from sklearn.linear_model import RidgeCV
 
+    rows = np.concatenate([taught, tests])
+    rows[:, :TARGET] = clip_codes(rows[:, :TARGET])
+    taught, tests = np.split(rows, [len(taught)])
     taught = taught[np.lexsort(taught.T)]  # The forest's draws must not depend on how the rows were dealt.
     mean, spread = taught.mean(axis=0, dtype=np.float64), taught.std(axis=0, dtype=np.float64)
     spread[spread == 0] = 1

@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.models._error_codes import clip_codes, error_codes
 from gossamer.models.files._findings import Findings, LabelKind, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, SINGLES_MAX, label_numbers
 from gossamer.models.files._test_rows import places_of
@@ -45,6 +46,8 @@ def check_kind(labels: Sequence[Any], x: NDArray[Any], column: str, findings: Fi
         return
     if is_number.mean() < 1 - _WORDS_MAX:
         return
+    values = np.where(np.isin(values, error_codes(values[is_number])), np.nan, values)  # They would spoil a regression.
+    held, counts = np.unique(values[~np.isnan(values)], return_counts=True)
     findings.label_kind = _kind_of_whole_numbers(x, values, held, counts)
     if findings.label_kind is not LabelKind.CLASSES:
         verdict = "could be classes or" if findings.label_kind is LabelKind.DOUBTFUL else "behave like"
@@ -80,7 +83,7 @@ class _Validation:
         groups = [rows[:: -(-len(rows) // _ROWS_PER_VALUE)] for rows in places_of(values[numbered])]
         kept = numbered[np.concatenate(groups)]
         largest = np.finfo(np.float32).max  # Greater features are refused later.
-        inputs = np.nan_to_num(x[kept].astype(np.float64)).clip(-largest, largest)
+        inputs = clip_codes(np.nan_to_num(x[kept].astype(np.float64)).clip(-largest, largest))
         self._x = (inputs - inputs.mean(axis=0)) / np.where(np.ptp(inputs, axis=0) > 0, inputs.std(axis=0), 1)
         self._values = values[kept]
         self._held, self._ranks = np.unique(self._values, return_inverse=True)
