@@ -183,5 +183,5 @@ def test_a_stored_run_whose_label_was_guessed_gives_its_model(capsys):
     record = Path("old/experiment.toml")
     record.write_text(record.read_text().replace('label = "site"', 'label = "label"'))
     assert np.array_equal(gossamer.load("old").predict(NOISE), answers)
-    assert main(["report", "old"]) == 0 and main(["models", "export", "old", "-o", "old.tflite"]) == 0
+    assert main(["report", "old"]) == 0 and main(["codegen", "old", "-o", "c"]) == 0
     assert main(["run", str(record), "-o", "again"]) == 2 and "data.label" in capsys.readouterr().err

@@ -246,7 +246,7 @@ def test_the_fleet_of_a_wide_table_fits_a_board(features, classes):
     rows = np.arange(160_000 // features)
     x = np.random.default_rng(3).integers(9, size=(len(rows), features))
     np.savetxt("wide.csv", np.column_stack([x, rows % classes]), "%d", ",")
-    begin(Path("mine"), "arduino", tables=dealt("wide.csv"))
+    begin(Path("mine"), "arduino", tables=dealt("wide.csv", label=str(features + 1)))
     fleet = load_fleet("mine/fleet.toml", ["fleet.unknown_beyond=4"])
     assert "warning" not in check_fit(fleet, build_fleet_image(fleet), 4).report()
 
@@ -301,7 +301,7 @@ def test_the_example_gains_from_sharing_and_its_fleet_agrees(tmp_path, capsys):
 def test_blank_boards_learn_their_tables_as_previewed_or_better(capsys):
     x = np.random.default_rng(4).normal(size=(500, 3))  # The third column is noise, so that no two trainings tie.
     np.savetxt("noisy.csv", np.column_stack([x[:, :2], x[:, 0] * x[:, 1] > x[:, 2] / 3]), "%.4g", ",")
-    assert main(["new", "mine", "--from", "arduino", "noisy.csv", "--blank"]) == 0
+    assert main(["new", "mine", "--from", "arduino", "noisy.csv", "--label=3", "--blank"]) == 0
     scores = {name: float(percent) for percent, name in re.findall(r"([\d.]+)%  (\w+):", capsys.readouterr().out)}
     assert main(["fleet", "try", "mine/fleet.toml"]) == 0
     untaught = float(re.findall(r"never taught[^%]*\(([\d.]+)%\)", capsys.readouterr().out)[0])
@@ -368,7 +368,7 @@ def test_boards_far_behind_a_forest_are_told_how_to_export_it(capsys):
         0, 12, (400, 1)
     )  # A tree learns stripes at once, and a small network does not.
     np.savetxt("stripes.csv", np.column_stack([x, x.astype(int) % 2]), ["%.4f", "%d"], ",")
-    assert main(["new", "mine", "--from", "arduino", "stripes.csv", "--blank"]) == 0
+    assert main(["new", "mine", "--from", "arduino", "stripes.csv", "--label=2", "--blank"]) == 0
     (command,) = re.findall(r"behind the forest.*\n +gossamer (.*)", capsys.readouterr().out)
     assert main(shlex.split(command)) == 0 and "forest_predict" in Path("mine/forest/forest.h").read_text()
     assert load_fleet("mine/fleet.toml").rules.model.weights is None
