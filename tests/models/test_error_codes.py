@@ -3,18 +3,24 @@
 import json
 import shutil
 import subprocess
+from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from sklearn.datasets import load_breast_cancer, load_diabetes, load_digits, load_wine
 
 import gossamer as gs
+from gossamer._exporting._scaling import scaled_as_in_c
+from gossamer._exporting.trained import Trained
+from gossamer._util.interface import Interface
 from gossamer.cli import main
 from gossamer.experiment import DataSection
 from gossamer.experiment._trained_scaling import TrainedScaling
 from gossamer.models import files
 from gossamer.models._error_codes import code_limits, codes_by_column, error_codes
 from gossamer.native import FIRMWARE
+from tests.archives import unpack
 from tests.messages import mentions
 
 RANDOM = np.random.default_rng(3)
@@ -242,6 +248,21 @@ def test_limits_are_never_dropped_unnoticed(trained, tmp_path):
         continued(trained, tmp_path / "run", data={"scaling": "none"})
     with pytest.raises(gs.GossamerError, match="error codes"):
         trained.load_into(object())
+
+
+def test_a_stored_run_has_its_limits(tmp_path):
+    unpack(Path(__file__).parents[1] / "stored/run-model-2.tar.gz", tmp_path)
+    stored = gs.load(tmp_path / "run")
+    assert stored.predict([[36, 50], [37.2, 50], [38.5, 50]], 0).tolist() == ["cold", "good", "hot"]
+    assert np.array_equal(*stored.predict([[-999, 50], [30, 50]], 0, outputs=True))
+
+
+def test_examples_and_streams_clip_too():
+    interface = Interface((4,), shift=np.ones(4), divisor=np.full(4, 2.0), limits=np.array([[-3.0] * 4, [9.0] * 4]))
+    assert scaled_as_in_c(interface, np.float32([-999, 0, 5, 85])).tolist() == [-2, -0.5, 2, 4]
+    step = SimpleNamespace(settings=SimpleNamespace(name="m"), graph=SimpleNamespace(inputs=[np.zeros(2)]))
+    header = Trained(interface, []).headers(step, print)["m_scaling.h"].decode()
+    assert "-0x1.8p+1f, -0x1.8p+1f\n" in header and " 0x1.2p+3f, 0x1.2p+3f\n" in header
 
 
 CALLER = """\
