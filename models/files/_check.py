@@ -61,7 +61,7 @@ def check(
         _refuse_dropped_rows(raw, findings)
     x = finite_features(raw, findings)
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
-    targets, target_names = read_targets(raw, task, findings) if task and raw.targets else (None, ())
+    targets, target_names = read_targets(raw, task, data.files, findings) if task and raw.targets else (None, ())
     if is_table and not findings:
         warn_of_answers(raw, x, None if task else y, findings)
     test = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None

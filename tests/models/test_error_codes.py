@@ -169,6 +169,13 @@ def test_a_code_in_a_target_is_refused_by_name(tmp_path):
     assert mentions(second, "51234.5", "line 11;")
 
 
+def test_a_code_is_named_with_its_file(tmp_path):
+    failures = ROW < 0, np.isin(ROW, [3, 8]), ROW < 4
+    paths = [write(tmp_path / f"{at}.csv", cheap=ROOM, dust=coded(ROOM, rows=rows)) for at, rows in enumerate(failures)]
+    (problem,) = files.read(DataSection(file=tuple(paths), label="dust"), task=files.ONE_NUMBER)[1]
+    assert mentions(str(problem), "1.csv", "lines 5, 10;", "4 more")
+
+
 def test_a_flag_or_a_code_of_the_same_failure_excuses_no_target(tmp_path):
     assert target_problems(tmp_path, coded(ROOM, -200), cheap=coded(ROOM, -200), flag=FAILED.astype(int))
 
@@ -261,7 +268,7 @@ def test_examples_and_streams_clip_too():
     interface = Interface((4,), shift=np.ones(4), divisor=np.full(4, 2.0), limits=np.array([[-3.0] * 4, [9.0] * 4]))
     assert scaled_as_in_c(interface, np.float32([-999, 0, 5, 85])).tolist() == [-2, -0.5, 2, 4]
     step = SimpleNamespace(settings=SimpleNamespace(name="m"), graph=SimpleNamespace(inputs=[np.zeros(2)]))
-    header = Trained(interface, []).headers(step, print)["m_scaling.h"].decode()
+    header = Trained(interface, [], None).headers(step, print)["m_scaling.h"].decode()
     assert "-0x1.8p+1f, -0x1.8p+1f\n" in header and " 0x1.2p+3f, 0x1.2p+3f\n" in header
 
 

@@ -293,7 +293,7 @@ def test_the_advice_for_clipped_rows_says_that_weights_keep_their_scaling(projec
 
 @pytest.mark.long
 def test_a_lesson_beyond_the_stored_range_is_named(project, capfd):
-    write(project / "data/board_3.csv", ["temp", "pres", "lux"], X[:2], np.array([5000, 1e9]))
+    write(project / "data/board_3.csv", ["temp", "pres", "lux"], X[:9], 1e9 + 1000 * np.arange(9))
     assert main(["fleet", "try", "p/fleet.toml"])
     assert mentions(capfd.readouterr().err, "board_3", "lux = 1e+09", "run `gossamer new`")
 
