@@ -13,7 +13,7 @@ from gossamer._util.interface import F64
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Confirmation
-from gossamer.models._error_codes import code_limits, codes_by_column, without
+from gossamer.models._error_codes import code_limits, codes_by_column, error_codes, without
 from gossamer.models._scaling import FLOAT32_MAX, Scaling, global_moments, moments
 from gossamer.models.files._findings import Findings
 from gossamer.models.files._raw import Raw
@@ -103,9 +103,11 @@ def _fitted(scaling: str, values: F64, inspected: _Rows, fitted: _Rows, findings
     if scaling == "sample":
         return Scaling(np.zeros(width), np.ones(width), by_sample=True)
     shown, used, names = values[inspected], values[fitted], raw.columns
-    if scaling == "global":  # All features count as one column.
-        shown, used, names = shown.reshape(-1, 1), used.reshape(-1, 1), ["the features"]
     codes = codes_by_column(shown)
+    if scaling == "global":  # All features count as one column, in which a code must be a lone value too.
+        shown, used, names = shown.reshape(-1, 1), used.reshape(-1, 1), ["the features"]
+        pooled = np.intersect1d(np.concatenate(list(codes.values())), error_codes(shown[:, 0])) if codes else ()
+        codes = {0: np.asarray(pooled)} if len(pooled) else {}
     constants = np.empty((2, len(names)))
     for at, column in enumerate(used.T):
         readings = without(codes[at], column) if at in codes else column

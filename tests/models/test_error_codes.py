@@ -139,6 +139,11 @@ def test_the_scaling_is_that_of_the_readings(tmp_path):
     assert read(tmp_path, coded(CELSIUS), scaling="none").x.min() == -999
 
 
+def test_a_global_scaling_takes_no_sign_for_a_code_among_other_columns(tmp_path):
+    assert read(tmp_path, GEAR % 3 - 1, columns={"tiny": ROOM / 100}, scaling="global").scaling.limits is None
+    assert read(tmp_path, coded(CELSIUS, 85), columns={"level": LEVEL}, scaling="global").scaling.limits is None
+
+
 @pytest.mark.parametrize("is_failed", [ROW >= 990, ROW < 800], ids=["in the test", "in all training rows"])
 def test_codes_on_one_side_of_the_split_are_clipped(is_failed, tmp_path):
     part = {"part": np.where(ROW < 800, "train", "test")}
