@@ -56,6 +56,7 @@ class Job:
     privacy: Privacy | None = None  # the guarantee and the secret of private training
     round_plans: RoundPlans | None = None  # if the experiment has [burst]
     notes: tuple[str, ...] = ()  # They confirm how the data were read and dealt.
+    test_rows: str = ""  # How the test samples were chosen among the rows of a user's data.
 
     @cached_property
     def untranslated(self) -> tuple[str, ...]:

@@ -279,6 +279,11 @@ class Recorder:
         self._info["target"] = name
         self._save_info()
 
+    def note_test_rows(self, which: str) -> None:
+        """Keep `Run.test_rows`. It reaches the disk with the next change of the record."""
+        if which:
+            self._info["test_rows"] = which
+
     def note_untranslated(self, names: Sequence[str]) -> None:
         """Keep `Run.untranslated`."""
         if names:

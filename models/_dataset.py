@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,6 +20,25 @@ HoldOut = Callable[[int, Mask | None, Mask | None], NDArray[np.int64]]
 
 class Confirmation(str):
     """A note that only says how the data were read or dealt. All other notes are warnings."""
+
+
+class Split(NamedTuple):
+    """Rows that are held out, and those that are independent of them. `which` describes the former."""
+
+    held: Mask
+    rest: Mask
+    which: str
+
+
+class Relation(Protocol):
+    """What makes some rows of a table depend on each other, such as their time or their person."""
+
+    @property
+    def name(self) -> str:
+        """Say how rows are held out, as in "by time"."""
+
+    def hold_out(self, among: Mask, fraction: float, seed: int) -> Split:
+        """Hold out about a fraction of some rows."""
 
 
 @dataclass(frozen=True)
@@ -63,11 +82,14 @@ class Dataset:
     axes: tuple[int, ...] = ()  # of one sample, where it came as an array
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
     is_log: bool = False  # The rows seem to be in the order of time.
-    before_test: NDArray[np.bool_] | None = None  # [n]: the stretch before the test set, if that is a log's last part
+    before_test: NDArray[np.bool_] | None = None  # [n]: the rows to validate on, if `relation` chose the test rows
     has_inferred_classes: bool = False  # The classes are the labels that occur, because nothing lists them.
     board_order: tuple[int, ...] = ()  # The feature of a fleet that each column of `x` is, if any was moved.
     stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
-    is_reversed: bool = False  # The dates of all files run backwards.
+    relation: Relation | None = None  # It holds rows out, if a random choice would not be independent of the others.
+    overlapping: Mask | None = None  # [n]: the windows that share readings with test rows, and so are not trained on
+    test_rows: str = ""  # Which rows `test` marks, in words.
+    span: int = 1  # So many consecutive rows share a reading.
     target_scaling: tuple[float, ...] = ()  # The means and the spreads of numeric targets, if they are not fitted.
 
     def original_features(self, rows: slice = slice(None)) -> NDArray[np.float64]:
@@ -76,6 +98,10 @@ class Dataset:
             return self.unclipped[rows].astype(np.float64)
         values = self.x[rows].astype(np.float64)
         return values if self.scaling is None else values * self.scaling.divisor + self.scaling.shift
+
+    def left_out(self, *reasons: str) -> list[Column]:
+        """Return the columns that are not used for one of these reasons."""
+        return [column for column in self.columns if column.use.removeprefix("left out: ") in reasons]
 
     def samples(self, which: NDArray[np.int64]) -> tuple[NDArray[Any], NDArray[Any]]:
         """Return the features of some samples, and what a model is to learn of them."""

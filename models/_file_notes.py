@@ -7,14 +7,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from gossamer.experiment import Experiment, folder_numbers
+from gossamer.experiment import DataSection, Experiment, folder_numbers
 from gossamer.models._dataset import Confirmation, Dataset
+from gossamer.models.files import roles
 
 _SHOWN: Final = 3
 
 
 def file_notes(experiment: Experiment, dataset: Dataset) -> Iterator[str]:
-    """Yield notes about the partition and the test set."""
+    """Yield notes about the partition."""
     data, nodes = experiment.data, experiment.experiment.nodes
     paths = [Path(path) for path in data.file or ()]
     if data.is_by_file and nodes > 1:
@@ -26,12 +27,21 @@ def file_notes(experiment: Experiment, dataset: Dataset) -> Iterator[str]:
                 f"the {nodes} {'folders' if folders else 'files'} are pooled and dealt out again at random; "
                 'to give each node one of them, set data.partition = "groups"'
             )
-    if dataset.is_log and dataset.test is None and data.hold_out is None:
-        yield (
-            "the rows seem to be in the order of time, so test samples that are drawn at random resemble their "
-            'neighbours in training, and the score may be too good; set data.hold_out = "last", '
-            'or "random" if the rows are independent after all'
-        )
+
+
+def describe_test_rows(data: DataSection, dataset: Dataset) -> str:
+    """Say how the test samples are chosen among the rows of a user's table or arrays. It is empty for other data."""
+    if not data.has_rows:
+        return ""
+    which = dataset.test_rows or f"a random {100 * data.test_fraction:g} %"
+    return which if data.score_on == "test" else f"{which}, which data.score_on replaces by as many others"
+
+
+def left_out_columns(dataset: Dataset) -> str:
+    """Return a clause that names the columns of numbers which are no features, if there are any."""
+    if not (names := [column.name for column in dataset.left_out(*roles.REASONS)]):
+        return ""
+    return f" without {', '.join(names[:_SHOWN])}, as IDs, clocks and copies of the class count only in data.features"
 
 
 def _dealt(paths: list[Path], groups: tuple[int, ...], nodes: int) -> str:

@@ -40,6 +40,7 @@ from gossamer.experiment._experiment_file import inherited_warnings, with_overri
 from gossamer.experiment._public_rows import has_default_fraction
 from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.models._axes import axes_contradict
+from gossamer.models.files._npz import COLUMNS_SUFFIX
 from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.running import RunRequest, folder_of
@@ -406,7 +407,7 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
         if missing:
             raise ExperimentError([Problem("", f"data.{key}", "is missing", "give x and y") for key in sorted(missing)])
         x, y = (_array(frames.aligned(data.pop(key), key, key), key) for key in ("x", "y"))
-    for key in ("split", "group"):
+    for key in ("split", "group", "specimen"):
         if not isinstance(data.get(key, ""), str):
             arrays[key] = _array(data[key], key)
             data[key] = key
@@ -437,6 +438,8 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
         if is_reshaped := tuple(shape) == taken.sample and axes_contradict(x.shape[1:], taken.input):
             x = x.reshape(len(x), *taken.input)  # The model itself does this.
     arrays = {"x": x, "y": y, **arrays}
+    if "x" in frames.names and not order:  # They tell IDs and clocks from features.
+        arrays[f"x{COLUMNS_SUFFIX}"] = np.array(frames.names["x"])
     content = io.BytesIO()
     np.savez(content, **arrays)  # type: ignore[arg-type]
     data["file"] = "data.npz"

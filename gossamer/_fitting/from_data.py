@@ -24,7 +24,9 @@ from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.fleet._image.trained_on import TrainedOn
 from gossamer.fleet._image.weights_file import Given
 from gossamer.models import Dataset, files, partition
+from gossamer.models._dataset import Relation
 from gossamer.models._describing import interface_of
+from gossamer.models._file_notes import describe_test_rows
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 
@@ -36,14 +38,15 @@ _SHAPES: Final = {  # of built-in sets and of formats
     "basic_motions": Shape(100, 1, 6),
     "japanese_vowels": Shape(29, 1, 12),
 }
-_STRETCHES: Final = 20  # into which a table of overlapping windows is cut
-_ROWS_COMPARED, _CHANGES_MIN = 32, 8
+_ROWS_COMPARED: Final = 32
 _FEATURE_MAX: Final = 100
 _ROWS_OUTLINED: Final = 5000
 _FOR_QUANTITY: Final = 'use `gossamer study` with train.task = "regression"'
 _REMEDIES: Final = files.Remedies(
     label_place="with --set data.label=NAME",
     or_class_columns="",
+    hold_out="add --set data.hold_out={}",
+    specimen="add --set data.specimen=NAME",
     or_file_names="; if each file holds one class, add --set data.label=filename",
     for_fractional_labels=_FOR_QUANTITY,
     for_many_labels=f" For measured values, {_FOR_QUANTITY}",
@@ -100,7 +103,7 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         raise GossamerError(what, str(source), "search on a file of public samples")
     if data.set is None:
         findings = files.Findings(data.files[0], remedies=_REMEDIES, is_task_open=not _option(tables, "train", "task"))
-        dataset, problems = files.read_noting(findings, data)
+        dataset, problems = files.read_noting(findings, data, purpose=_purpose(data, tables, seed))
     else:
         dataset, problems = models.load(data.set), []
     if problems or dataset is None:
@@ -111,17 +114,18 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         raise GossamerError("all samples have the same label, so there is nothing to learn", dataset.name)
     features = dataset.x.shape[1]
     shape = input_shape(_option(tables, "model", "input"), features, _known_shape(data, features))
-    rows, groups, split, span = _related(dataset, watcher)
+    rows = np.arange(len(dataset.y)) if dataset.overlapping is None else np.flatnonzero(~dataset.overlapping)
     if (given_test := _given_test(dataset, data, tables)) is None:
-        test, rest = _hold_out(dataset, rows, groups, data.test_fraction, derived_seed(seed, "test"))
+        test, rest = _hold_out(dataset, rows, data.test_fraction, derived_seed(seed, "test"))
     else:
         test, rest = given_test, np.setdiff1d(rows, given_test)
     fraction = data.validation or DataSection().validation
-    validation, train = _hold_out(dataset, rest, groups, fraction, derived_seed(seed, "validation"))
-    if not len(validation) and given_test is None:  # one cannot choose without them, but can do without a test
+    validation, train = _hold_out(dataset, rest, fraction, derived_seed(seed, "validation"))
+    is_test_free = _experiment_seed(tables) is None and (given_test is None or dataset.before_test is not None)
+    if not len(validation) and is_test_free:  # one cannot choose without them, but can do without a test
         validation, test = test, validation
     if not len(validation):
-        needed = "samples" if groups is None else "groups"
+        needed = "samples" if dataset.groups is None and dataset.relation is None else "groups"
         what = f"has too few {needed} to set some aside for validation"
         raise GossamerError(what, dataset.name, f"each class needs at least two {needed} outside the test set")
     samples = Samples(dataset.x, dataset.y, dataset.feature_scale, dataset.feature_offset)
@@ -146,54 +150,61 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         train=samples[train],
         validation=samples[validation],
         test=samples[test[shuffled(seed, len(test))]] if len(test) else samples[:0],
-        split=split,
-        independent=max(1, len(validation) // span),
+        split=_split_name(dataset),
+        test_rows=_test_rows(dataset, data, is_drawn=given_test is None) if len(test) else "",
+        independent=max(1, len(validation) // dataset.span),
         given=given,
         files=beside,
     )
+
+
+def _experiment_seed(tables: Tables) -> int | None:
+    """Return the seed of a whole experiment, which may later start from the model and must not test on its samples."""
+    seed = _option(tables, "experiment", "seed")
+    return seed if type(seed) is int and 0 <= seed < 2**64 and _option(tables, "experiment", "nodes") else None
+
+
+def _purpose(data: DataSection, tables: Tables, seed: int) -> files.Purpose | None:
+    """Return how the reader is to choose the test rows, unless the search holds out the groups that the user names."""
+    if (experiment_seed := _experiment_seed(tables)) is not None:
+        return files.Purpose.of_experiment(data, experiment_seed)
+    return None if data.owners or data.is_by_file else files.Purpose(data.test_seed_in(derived_seed(seed, "test")))
+
+
+def _relation(dataset: Dataset) -> Relation | None:
+    """Return what keeps related rows together, unless whole groups do that."""
+    return dataset.relation if dataset.groups is None or dataset.before_test is not None else None
+
+
+def _split_name(dataset: Dataset) -> str:
+    if (relation := _relation(dataset)) is not None:
+        return relation.name
+    return "at random" if dataset.groups is None else "by group"
+
+
+def _test_rows(dataset: Dataset, data: DataSection, is_drawn: bool) -> str:
+    if is_drawn and dataset.groups is not None:
+        return f"whole groups, about {100 * data.test_fraction:g} %"
+    return describe_test_rows(data, dataset)
 
 
 def _given_test(dataset: Dataset, data: DataSection, tables: Tables) -> I64 | None:
     """Return the test samples of the data or of their experiment, which may later start from the model."""
     if dataset.test is not None:
         return np.flatnonzero(dataset.test)
-    seed = _option(tables, "experiment", "seed")
-    if type(seed) is int and 0 <= seed < 2**64 and _option(tables, "experiment", "nodes"):
-        return partition.split(seed, len(dataset.y), data.test_fraction)[0]
+    if (seed := _experiment_seed(tables)) is not None:
+        return partition.split(data.test_seed_in(seed), len(dataset.y), data.test_fraction)[0]
     return None
 
 
-def _hold_out(dataset: Dataset, rows: I64, groups: I64 | None, fraction: float, seed: int) -> tuple[I64, I64]:
-    held, rest = hold_out(dataset.y[rows], None if groups is None else groups[rows], fraction, seed)
-    return rows[held], rows[rest]
-
-
-def _related(dataset: Dataset, watcher: Watcher) -> tuple[I64, I64 | None, str, int]:
-    """Return the rows to use, each row's group, the name of that split, and how many rows share a reading."""
-    rows = np.arange(len(dataset.y))
-    span = _overlap(dataset)
-    if dataset.groups is not None:
-        return rows, dataset.groups, "by group", span
-    if span == 1:
-        return rows, None, "at random", span
-    watcher.warn(
-        f"{dataset.name}: consecutive samples are overlapping windows, so they are split in stretches; "
-        "if they come from several recordings or people, name that column with --set data.group=NAME"
-    )
-    first, last = (at * _STRETCHES // (len(rows) + span) for at in (rows, rows + span - 1))
-    return rows[first == last], first, "by stretch of time", span
-
-
-def _overlap(dataset: Dataset) -> int:
-    """Return how many consecutive samples share a reading, if most of the first ones are shifted copies."""
-    x = dataset.original_features(slice(_ROWS_COMPARED))
-    tolerance = 1e-5 * np.abs(x).max()
-    changes = np.abs(np.diff(x[1:], axis=1)) > tolerance  # a constant background matches at any shift
-    for shift in range(1, x.shape[1] - _CHANGES_MIN):
-        is_copy = (np.abs(x[:-1, shift:] - x[1:, :-shift]) <= tolerance).all(axis=1)
-        if 2 * np.count_nonzero(is_copy & (changes[:, :-shift].sum(axis=1) >= _CHANGES_MIN)) >= len(x):
-            return math.ceil(len(x[0]) / shift)
-    return 1
+def _hold_out(dataset: Dataset, rows: I64, fraction: float, seed: int) -> tuple[I64, I64]:
+    """Return a fraction of the rows, and the others that are independent of them, both shuffled."""
+    if (relation := _relation(dataset)) is None:
+        held, rest = hold_out(dataset.y[rows], None if dataset.groups is None else dataset.groups[rows], fraction, seed)
+        return rows[held], rows[rest]
+    split = relation.hold_out(np.isin(np.arange(len(dataset.y)), rows), fraction, seed)
+    rows = rows[shuffled(seed, len(rows))]
+    return rows[split.held[rows]], rows[split.rest[rows]]
 
 
 def _known_shape(data: DataSection, features: int) -> Shape | None:

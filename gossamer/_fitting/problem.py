@@ -39,6 +39,7 @@ class Problem:
     fleet: Fleet | None = None
     unlabelled: Unlabelled | None = None
     files: dict[str, bytes] = field(default_factory=dict)  # that go with every model
+    test_rows: str = ""  # How the test samples were chosen among the rows of a table.
 
     @property
     def classes(self) -> tuple[str, ...]:

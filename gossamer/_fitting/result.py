@@ -82,6 +82,7 @@ class Found:
             "limits": asdict(self.limits),
             "samples": {name: len(getattr(problem, name)) for name in ("train", "validation", "test")},
             "split": problem.split,
+            "test_rows": problem.test_rows,
             "chance": self.chance,
             "finalists": self.finalist_rows(),
             "boards": len(team.members) if team else 1,
@@ -122,7 +123,8 @@ class Found:
         lines = aligned(self.finalist_table(), left={1, 7})
         if self.team is not None:
             lines += ["", *aligned(self.team_table(), left={0})]
-        return "\n".join([*lines, "", self.chance_note(), *self.notes])
+        tested = [f"test rows: {self.problem.test_rows}"] if self.problem.test_rows else []
+        return "\n".join([*lines, "", *tested, self.chance_note(), *self.notes])
 
 
 def _figures(architecture: Architecture, size: Size) -> dict[str, Any]:

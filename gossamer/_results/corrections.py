@@ -168,6 +168,12 @@ CORRECTIONS: Final = (
         "a rule could differ from Python in its whole numbers, old values, arrays by peer, gaps or negative fields",
         lambda run: may_differ_from_python(run.experiment),
     ),
+    Correction(
+        16,
+        "IDs and clocks could be features, an error code could spoil the scaling, and related rows could be tested",
+        lambda run: run.experiment.data.has_rows,
+        changes_samples=True,
+    ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)
 

@@ -30,7 +30,6 @@ from gossamer.fleet._new.tables import (
     deal,
     example_tables,
     read_tables,
-    specimen_warnings,
 )
 from gossamer.fleet._new.with_samples import describe_samples
 from gossamer.runs._workflow import NO_ADDRESS, REQUIREMENTS
@@ -38,6 +37,13 @@ from gossamer.runs._workflow import NO_ADDRESS, REQUIREMENTS
 _KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
 _SPARE_LESSONS = "boards rehearse your recordings while they learn a spare class"
 _TABLE_LESSONS = "later lessons and added classes cost the other classes less"
+
+
+class _TestOptions(NamedTuple):
+    """How the user wants the test rows of tables to be chosen."""
+
+    specimen: str | None
+    hold_out: str | None
 
 
 def new(
@@ -54,6 +60,7 @@ def new(
     network: str | None = None,
     with_samples: bool = False,
     specimen: str | None = None,
+    hold_out: str | None = None,
     *,
     is_verbose: bool = False,
 ) -> None:
@@ -63,9 +70,13 @@ def new(
     if taken_as == "number" and (rate_hz or spares or network):
         fix = "compute features of the signal in your sketch, and name a table of those"
         raise RunError("applies only to rows of features, not to recordings of a signal", "--as number", fix)
-    if specimen is not None and (not files or rate_hz or spares or network or taken_as in ("events", "states")):
-        raise RunError("applies only to tables with a sample in each row", "--specimen", "name those, or leave it out")
-    request = Request("rows" if is_table or specimen else taken_as, label, columns, rate_hz, spares)
+    tests = _TestOptions(specimen, hold_out)
+    test_option = "--specimen" if specimen is not None else "--hold-out" if hold_out else None
+    if specimen is not None and hold_out:
+        raise RunError("has no effect together with --specimen", "--hold-out", "leave out one of the two")
+    if test_option and (not files or rate_hz or spares or network or taken_as in ("events", "states")):
+        raise RunError("applies only to tables with a sample in each row", test_option, "name those, or leave it out")
+    request = Request("rows" if is_table or test_option else taken_as, label, columns, rate_hz, spares)
     signal_option = "--spare" if spares else "--network" if network else None
     if network and is_blank:
         raise RunError("does not apply to blank boards", "--network", "leave out that or --blank")
@@ -80,7 +91,7 @@ def new(
         from gossamer.cli._new_run import new_from_run
         from gossamer.fleet._new.from_run import find_run
 
-        option = f"--as {taken_as}" if is_table else "--specimen" if specimen else signal_option
+        option = f"--as {taken_as}" if is_table else test_option or signal_option
         if option and find_run(files):
             raise RunError("does not apply to a run", option, "leave it out")
         if (made := new_from_run(folder, kind, boards, files, request, is_blank, with_samples)) is not None:
@@ -89,13 +100,15 @@ def new(
                 say(line)
             print_next(made[1])
             return
-    plan, tables, request = _read_asking(kind, files, request, taken_as, specimen)
+    if signal_option and request.kind == "rows":
+        raise RunError("does not apply to rows", signal_option, "leave it out")
+    plan, tables, request = _read_asking(kind, files, request, taken_as, tests)
     if signal_option and plan is None:
         fix = "name your recordings after --from arduino, or leave it out and edit the fleet file"
         raise RunError("applies only to recordings of a signal", signal_option, fix)
     if plan and not (taken_as or rate_hz or is_blank or signal_option) and fails_on_postures(plan):
         with suppress(GossamerError):  # Not all recordings can be read as tables.
-            tables = _tables_for(kind, files, request, "classes", None)
+            tables = _tables_for(kind, files, request, "classes", _TestOptions(None, "last"))
             plan = None
             print(
                 "note: each row is taken for a sample, as no class moves and windows did badly; --as states uses them"
@@ -112,7 +125,6 @@ def new(
     if tables is not None:
         learn = learn_quantity if tables.samples.target else learn_tables
         report = learn(folder / STARTS[kind].file, tables, is_blank, say, with_samples=with_samples)
-        report += specimen_warnings(tables.samples, tables.taught, tables.tests)
     helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables and not tables.samples.target else None
     for line in *describe_samples(folder, None if is_blank else helped), *report:
         say(line)
@@ -138,21 +150,21 @@ class _Data(NamedTuple):
 
 
 def _read_asking(
-    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, specimen: str | None
+    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, tests: _TestOptions
 ) -> _Data:
     """Read the files before anything is written. On a terminal, ask for what they leave open. Raises GossamerError."""
     notes: list[str] = []
     try:
         signals = _signals_for(kind, files, request, notes)
-        tables = None if signals else _tables_for(kind, files, request, taken_as, specimen)
+        tables = None if signals else _tables_for(kind, files, request, taken_as, tests)
     except UnnamedLabelError as error:
         if (label := ask_label(LabelChoice(error.files))) is None:
             raise
-        return _read_asking(kind, files, replace(request, label=label), taken_as, specimen)
+        return _read_asking(kind, files, replace(request, label=label), taken_as, tests)
     except LabelKindError as error:
         if (taken_as := ask_kind(error.problems[0].what)) is None:
             raise
-        return _read_asking(kind, files, replace(request, kind="rows"), taken_as, specimen)
+        return _read_asking(kind, files, replace(request, kind="rows"), taken_as, tests)
     except GossamerError:
         for note in notes:
             print(note)
@@ -172,14 +184,14 @@ def _signals_for(kind: str, files: Sequence[Path], request: Request, notes: list
 
 
 def _tables_for(
-    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, specimen: str | None
+    kind: str, files: Sequence[Path], request: Request, taken_as: str | None, tests: _TestOptions
 ) -> BoardTables | None:
     """Read the tables before anything is written. Raises GossamerError."""
     label, columns = request.label, request.columns
     if (label is not None or columns) and not files:
         raise RunError("needs tables", "--column" if columns else "--label", "name your CSV files after the folder")
     if kind in STARTS and STARTS[kind].takes_tables:
-        return deal(read_tables(files, label, columns, taken_as, specimen)) if files else example_tables()
+        return deal(read_tables(files, label, columns, taken_as, *tests)) if files else example_tables()
     if files:
         raise RunError("only the starter arduino takes tables", str(files[0]), "add --from arduino, or leave it out")
     return None

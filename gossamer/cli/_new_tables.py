@@ -14,7 +14,6 @@ from gossamer.errors import GossamerError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.weights import WEIGHTS_FILE
 from gossamer.fleet._new.tables import BoardTables, listed, write_min_accuracy, write_reach, write_weights
-from gossamer.fleet._new.tables.quantity import has_numbers_as_classes
 from gossamer.fleet._new.with_samples import write_samples
 
 _SCORES: Final = {
@@ -108,7 +107,7 @@ def _no_gain_warnings(boards: ClassScores, tables: BoardTables) -> Iterator[str]
     fix = "check that the features can tell the classes apart, and that --label names the right column"
     if copies := tables.samples.class_copies:
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
-    if len(tables.samples.classes) > 2 and has_numbers_as_classes(tables.samples):
+    if len(tables.samples.classes) > 2 and all(name.removeprefix("-").isdecimal() for name in tables.samples.classes):
         fix += "; if the classes are measured values, add --as number"
     baseline = f"always answering the most common class ({constant:.1%})"
     yield f"warning: the boards do no better than {baseline}, beyond chance; {fix}"

@@ -49,7 +49,7 @@ else:
     _FormatName = Literal["auto", *FORMATS]
 _FROM_TRACES: Final = frozenset({"group", "test_fraction", "test_seed"})  # A fleet's traces decide these.
 FILE_OPTIONS: Final = frozenset({"format", "sha256"}).union(*FORMAT_OPTIONS.values())
-HOLD_OUT_OPTIONS: Final = frozenset({"test_fraction", "test_seed", "hold_out"})
+HOLD_OUT_OPTIONS: Final = frozenset({"test_fraction", "test_seed", "hold_out", "specimen"})
 
 
 def _digest(text: str) -> str:
@@ -106,7 +106,8 @@ class DataSection(Section):
     """Column or array with the labels, or a list for several targets or for one column per class.
     The default is `label`, or `y` for `.npz`. With `filename`, each table holds the class that it is named after."""
     features: Annotated[tuple[Word, ...], Field(min_length=1)] | None = None
-    """Columns with the features, or one array of an `.npz` file. The default is all other columns, or `x`."""
+    """Columns with the features, or one array of an `.npz` file. The default is `x`, or all other columns but IDs,
+    clocks and copies of the class."""
     classes: Annotated[tuple[Word, ...], Field(min_length=1, max_length=256)] | None = None
     """Names of the classes in order, if the labels are words. For detection, the classes to detect."""
     split: Word | None = None
@@ -146,9 +147,13 @@ class DataSection(Section):
     """If a node gets fewer than two samples, move samples to it from the largest nodes. If false, this is an error."""
     test_fraction: Annotated[float, Field(gt=0, lt=1)] = 0.2
     """Fraction of the samples that is held out for testing. In a private run, writing it declares them public."""
-    hold_out: Literal["random", "last"] | None = None
-    """Whether the test samples are drawn at random, which is the default, or are the last part of each file and group.
-    Choose `last` for a log in the order of time. If its end misrepresents a class, each class gives its last part."""
+    hold_out: Literal["auto", "random", "last"] | None = None
+    """Whether the test samples are drawn at random, or are the last part of each file and group. `auto`, the default,
+    takes the end of a table with a clock, and whole specimens if their repetition would flatter the score. It refuses
+    a table whose neighbouring rows are alike for no known reason."""
+    specimen: Word | None = None
+    """Column or array that names each sample's person or specimen. The test set then has whole specimens, which no
+    node trains on. It replaces `hold_out`."""
     test_max: Annotated[int, Field(ge=1)] | None = None
     """Maximum number of test samples, which the seed draws at random. By default, all nodes together evaluate at most
     20 million per round."""
@@ -230,6 +235,10 @@ class DataSection(Section):
         """Tell whether the partition deals samples by their classes."""
         return self.partition in CLASS_PARTITIONS
 
+    def test_seed_in(self, seed: int) -> int:
+        """Return the seed that draws the test samples in an experiment with this seed."""
+        return seed if self.test_seed is None else self.test_seed
+
     def most_tests(self, nodes: int) -> int:
         """Return the greatest number of samples on which each of so many nodes is tested."""
         return self.test_max or max(1, _TESTS_MAX // nodes)
@@ -251,6 +260,8 @@ class DataSection(Section):
             unused |= HOLD_OUT_OPTIONS
         if self.hold_out == "last":
             unused |= {"test_seed"}
+        if self.specimen is not None:
+            unused |= {"hold_out"}
         return tuple(sorted(unused))
 
 
@@ -290,6 +301,8 @@ def _check_unused(data: DataSection) -> Iterator[Finding]:
                 f"has no effect together with data.{'split' if data.split else 'test_file'}",
                 "remove one of the two",
             )
+        elif key == "hold_out" and data.specimen is not None:
+            yield ("data", key), "has no effect together with data.specimen", "remove one of the two"
         elif data.file is None:
             yield ("data", key), "applies only to data files", "remove it, or give a file instead of a set"
         else:

@@ -52,7 +52,7 @@ def defaults(experiment: Setup) -> dict[str, Any]:
         "time.cycle_table": time.cycle_table_number,
     }
     if "hold_out" not in data.unused():
-        found["data.hold_out"] = data.hold_out or "random"
+        found["data.hold_out"] = data.hold_out or "auto"
     if data.kind == "fleet":
         found["data.fleet_weights"] = bool(data.fleet_weights)
     if train.is_private:

@@ -146,6 +146,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 watcher.say(job.privacy.describe())
             for warning in (untold := [*request.untold, *privacy_warnings(job)]):
                 watcher.warn(warning)
+            recorder.note_test_rows(job.test_rows)
             recorder.note_untranslated(job.untranslated)
             recorder.note_warnings([*request.warnings, *experiment.warnings(), *job.warnings, *untold])
             if (constant := constant_score(job, job.test_x, job.test_y)) is not None:
@@ -413,6 +414,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     for text in run.warnings:
         if text not in run.info.get("warnings", ()):  # those were told before the run
             watcher.warn(text)
+    if run.test_rows:
+        watcher.conclude(f"test rows: {run.test_rows}")
     watcher.conclude(f"run folder: {folder}\nreport: {folder / 'report.html'}")
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:

@@ -44,7 +44,8 @@ from gossamer.models.files._finding import (
 )
 from gossamer.models.files._findings import Findings, LabelKind, LeftOut, UnreadableError
 from gossamer.models.files._images import read_idx
-from gossamer.models.files._layout import with_file_groups, with_newest_held_out
+from gossamer.models.files._independent import Purpose
+from gossamer.models.files._layout import with_file_groups
 from gossamer.models.files._leaf import read_leaf
 from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles, units
 from gossamer.models.files._meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
@@ -93,6 +94,7 @@ __all__ = [
     "Row",
     "Sheet",
     "Table",
+    "Purpose",
     "Text",
     "UnreadableError",
     "activity_by_class",
@@ -173,7 +175,7 @@ def read(
     data: DataSection,
     room: Room | None = None,
     task: TaskDefinition | None = None,
-    inputs: int | None = None,
+    purpose: Purpose | None = None,
     public: HoldOut | None = None,
     *,
     is_task_open: bool = False,
@@ -182,14 +184,14 @@ def read(
 
     `room` is what the nodes hold: a table with many more lines is not read.
     `task` says what the labels are; without one, they are classes.
-    `inputs` is the number of features that the model takes, which decides whether an ID is one of them.
+    `purpose` asks for independent test rows where [data] leaves the choice open.
     `public` finds the only samples to which a private run may fit anything.
     `is_task_open` says that the labels are classes only by default, so that numbers which may be none are refused.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    return read_noting(Findings(str(Path(data.files[0])), is_task_open=is_task_open), data, room, task, inputs, public)
+    return read_noting(Findings(str(Path(data.files[0])), is_task_open=is_task_open), data, room, task, purpose, public)
 
 
 def read_noting(
@@ -197,10 +199,14 @@ def read_noting(
     data: DataSection,
     room: Room | None = None,
     task: TaskDefinition | None = None,
-    inputs: int | None = None,
+    purpose: Purpose | None = None,
     public: HoldOut | None = None,
+    inputs: int | None = None,
 ) -> tuple[Dataset | None, list[Problem]]:
-    """Read as `read` does, for a caller that has its own remedies or examines the findings."""
+    """Read as `read` does, for a caller that has its own remedies or examines the findings.
+
+    `inputs` is the number of features that a fleet's file states for its tables.
+    """
     labels = _labels(data, task)
     # A dropped row would shift the labels of another file, or change a private run's shards and sampling rate.
     findings.may_drop_garbled = public is None and not data.label_files
@@ -211,16 +217,14 @@ def read_noting(
         if data.kind == "csv":
             check_memory(sum(map(memory_to_read, contents)))
         if data.table_format is not None:
-            raw = read_tables(contents, data, findings, labels, inputs)
+            raw = read_tables(contents, data, findings, labels)
         else:
             raw = _parse(data, contents, findings, labels)
         if data.is_by_file:
             raw = with_file_groups(raw, data)
-        if data.hold_out == "last":
-            # In a private run, no label may decide which other rows are tested.
-            heeds_classes = public is None and (task is None or task.has_classes)
-            raw = with_newest_held_out(raw, data, findings, heeds_classes)
-        dataset = check(raw, data, findings, None if len(raw.y) or labels is Labels.CLASSES else task, public)
+        dataset = check(
+            raw, data, findings, None if len(raw.y) or labels is Labels.CLASSES else task, public, purpose, inputs
+        )
     except MemoryError as error:
         findings.say(*too_large(error))
         return None, findings.problems()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 import numpy as np
@@ -12,19 +13,13 @@ from numpy.typing import NDArray
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, frozen
+from gossamer.models.files._features import why_no_features, without_features
 from gossamer.models.files._findings import Findings, UnreadableError
-from gossamer.models.files._labels import CLASSES_MAX, as_word, read_labels
+from gossamer.models.files._independent import Purpose, Rows, choose_test_rows, logs_of
+from gossamer.models.files._labels import as_word, read_labels
 from gossamer.models.files._raw import Raw
 from gossamer.models.files._scaled import scale_features
-from gossamer.models.files._suspects import (
-    is_named_clock,
-    refuse_guessed_columns,
-    series_of,
-    warn_of_answers,
-    without_counts,
-)
 from gossamer.models.files._targets import read_targets
-from gossamer.models.files._test_rows import has_alike_neighbours
 from gossamer.spec._tasks import TaskDefinition
 
 _FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
@@ -38,10 +33,12 @@ def check(
     findings: Findings,
     task: TaskDefinition | None = None,
     public: HoldOut | None = None,
+    purpose: Purpose | None = None,
+    inputs: int | None = None,
 ) -> Dataset:
     """Return the data set; where anything is wrong, one of the same shape with what is wrong left out.
 
-    `public` is as in `models.files.read`. With a `task`, the samples have its targets and no classes.
+    The last three are as in `models.files.read_noting`. With a `task`, the samples have its targets and no classes.
     Raises: UnreadableError where nothing can be made of it.
     """
     count = len(raw.x)
@@ -53,26 +50,29 @@ def check(
             findings.say(f"has {count:,} rows of features for {len(values):,} {what}", "give the same number of both")
     if findings and not task and len(raw.y) != count:
         raise UnreadableError
-    is_table = (raw.guessed or data.has_columns) and not raw.nested
-    if is_table:
-        raw = without_counts(raw, findings)
-    if public is not None:
-        refuse_guessed_columns(raw, findings)
+    is_private = public is not None
+    if is_private:
         _refuse_dropped_rows(raw, findings)
-    x = finite_features(raw, findings)
+    raw = replace(raw, x=finite_features(raw, findings))
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
     targets, target_names = read_targets(raw, task, data.files, findings) if task and raw.targets else (None, ())
-    if is_table and not findings:
-        warn_of_answers(raw, x, None if task else y, findings)
-    test = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
+    given = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
     groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
+    logs = logs_of(raw, data, groups)
+    trained = logs if given is None else np.where(given, -1, logs)
+    reasons = why_no_features(raw, trained, None if task or findings else y, findings, inputs)
+    raw = without_features(raw, reasons, findings, is_private)
+    rows = Rows(raw, data, y if targets is None else targets[:, 0], task is None, groups)
+    tests = choose_test_rows(rows, given, purpose, findings, is_private)
+    raw = without_features(raw, tests.numbering, findings, is_private)
+    x, test = raw.x, tests.test
     fitted: NDArray[Any] = _seen(test, count)
     if public is not None and not findings:
-        fitted = public(count, test, raw.before_test)
+        fitted = public(count, test, tests.validation)
         if not len(fitted):
             findings.say("has too few samples to hold any out", "add rows")
             raise UnreadableError
-    scaled = scale_features(x, raw, data, task, fitted, findings, is_private=public is not None)
+    scaled = scale_features(x, raw, data, task, fitted, findings, is_private=is_private)
     return frozen(
         Dataset(
             name=data.called,
@@ -93,9 +93,12 @@ def check(
             scaling=scaled.scaling,
             unclipped=scaled.unclipped,
             axes=raw.axes,
-            is_log=is_table and test is None and not findings and _is_log(raw, x, y, groups),
-            is_reversed=set(raw.directions) == {-1},
-            before_test=raw.before_test,
+            is_log=tests.is_log,
+            before_test=tests.validation,
+            relation=tests.relation,
+            overlapping=tests.overlapping,
+            test_rows=tests.which,
+            span=tests.span,
             has_inferred_classes=not (data.classes or raw.class_names or raw.classes),
         )
     )
@@ -109,13 +112,6 @@ def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
         findings.say(what, "fill in a constant, correct the label, or remove such rows from the file")
 
 
-def _is_log(raw: Raw, x: NDArray[Any], y: NDArray[np.uint8], groups: NDArray[np.int64] | None) -> bool:
-    if any(raw.directions) or any(map(is_named_clock, series_of(raw))):
-        return True
-    owners = raw.file_numbers if groups is None else groups
-    return has_alike_neighbours(x, owners * CLASSES_MAX + y)
-
-
 def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     """Return the features with 0 where there is no finite float32, and note where that is."""
     if raw.x.dtype == np.uint8 or -_FLOAT32_MAX <= raw.x.min(initial=0) <= raw.x.max(initial=0) <= _FLOAT32_MAX:
@@ -123,8 +119,9 @@ def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     missing = np.isnan(raw.x)
     infinite = np.isinf(raw.x)
     large = ~infinite & (np.abs(raw.x) > _FLOAT32_MAX)
+    or_column = findings.remedies.or_name_features if raw.guessed and not raw.axes else ""
     for wrong, what, mend in (
-        (missing, "no value", "fill in or leave out these samples"),
+        (missing, "no value", f"fill in or leave out these samples{or_column}"),
         (infinite, "an infinite value", "fill in or leave out these samples"),
         (large, "a value too large for a 32-bit float", "scale the column"),
     ):
@@ -185,4 +182,5 @@ def _facts(raw: Raw, x: NDArray[Any], classes: Sequence[str], data: DataSection)
     ]
     others = [Column(repr(data.split), "", "", "split")] if raw.parts is not None and data.split else []
     others += [Column(repr(data.group), "", "", "group")] if raw.groups is not None and not data.is_by_file else []
+    others += [Column(repr(data.specimen), "", "", "specimen")] if data.specimen not in (None, data.group) else []
     return (*features, *labels, *others, *(Column(repr(name), "", "", f"left out: {why}") for name, why in raw.left))

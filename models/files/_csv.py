@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 from gossamer._util.progress import report_lines
 from gossamer._util.text import counted, from_cell
 from gossamer.experiment import DataSection
-from gossamer.models.files._dates import is_moment, time_direction
+from gossamer.models.files._aside import Aside
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._monitor import Capture, as_capture
 from gossamer.models.files._numerals import MISSING, Mark, is_number, number, numbers
@@ -52,6 +52,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         *(() if labels is Labels.ELSEWHERE else label_names(data)),
         data.split,
         data.group,
+        data.specimen,
         *(data.features or ()),
     }
     try:
@@ -62,11 +63,12 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         for note in sheet.notes:
             findings.note(note)
         words = sheet.words()
-        dates = [name for name in words if sheet.head[name] and is_moment(sheet.head[name][0])]
         columns = Columns.of(sheet.names, data, findings, words, labels=labels)
         mark = _mark(sheet, columns, data, findings)
         lines = content.count(b"\n") or content.count(b"\r")
-        table = _Table(sheet, columns, mark, findings)
+        unused = {name: sheet.head[name] for name in columns.unused}
+        aside = Aside(unused, columns.specimen, mark, direction=int(capture is not None and capture.has_stamps))
+        table = _Table(sheet, columns, aside, mark, findings)
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
         rows = _whole_rows(sheet, capture is not None, findings, where)
         for batch in batched(rows, _BATCH_CELLS // len(sheet.names) + 1, strict=False):
@@ -76,8 +78,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
-    direction = 1 if capture and capture.has_stamps else time_direction([sheet.head[name] for name in dates])
-    return replace(table.end(guessed=data.features is None), directions=(direction,))
+    return table.end(guessed=data.features is None)
 
 
 def memory_to_read(content: bytes) -> int:
@@ -163,7 +164,7 @@ class _Fault(NamedTuple):
 class _Table:
     """Take up a table line by line: features as numbers, the rest as words."""
 
-    def __init__(self, sheet: Sheet, columns: Columns, mark: Mark, findings: Findings) -> None:
+    def __init__(self, sheet: Sheet, columns: Columns, aside: Aside, mark: Mark, findings: Findings) -> None:
         self._findings, self._mark, self._columns = findings, mark, columns
         self._values = array("d")
         self._lines = array("q")
@@ -175,6 +176,8 @@ class _Table:
         self._features = [sheet.names.index(name) for name in columns.features]
         self._others = {name: sheet.names.index(name) for name in columns.others}
         self._words: dict[str, list[str | None]] = {name: [] for name in self._others}
+        self._aside = aside
+        self._unused = {name: sheet.names.index(name) for name in aside.names}
 
     def extend(self, lines: Sequence[int], rows: Sequence[Sequence[str]]) -> None:
         """Add rows column by column, which is faster, unless one of them needs a closer look."""
@@ -189,6 +192,7 @@ class _Table:
         self._previous = rows[-1]
         for name, place in self._others.items():
             self._words[name] += map(_word, columns[place])
+        self._aside.extend({name: columns[place] for name, place in self._unused.items()})
 
     def add(self, cells: Sequence[str], line: int) -> None:
         row = len(self._lines)
@@ -208,6 +212,7 @@ class _Table:
         self._values.extend(numbers(own, self._mark) or [self._number(name, row, cell) for name, cell in named])
         for name, place in self._others.items():
             self._words[name].append(_word(cells[place]))
+        self._aside.extend({name: [cells[place]] for name, place in self._unused.items()})
 
     def settle_faults(self, where: str) -> None:
         """Leave out the faulty rows with a note if they are few, and otherwise report each fault."""
@@ -233,6 +238,7 @@ class _Table:
         self._words = {name: list(compress(words, is_kept)) for name, words in self._words.items()}
         self._lines = array("q", compress(self._lines, is_kept))
         self._findings.rows = self._lines
+        self._aside.keep(is_kept)
 
     def _number(self, column: str, row: int, cell: str) -> float:
         value = number(cell, self._mark)
@@ -263,5 +269,7 @@ class _Table:
             guessed=guessed,
             lines=self._lines,
             left=self._columns.left,
+            aside=self._aside.columns(),
+            moments=self._aside.moments(len(x)),
             targets={name: self._targets(name) for name in self._columns.targets},
         )

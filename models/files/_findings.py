@@ -48,7 +48,6 @@ class Findings:
     notes: list[str] = field(default_factory=list)  # what is not wrong, but good to know
     remedies: Remedies = field(default_factory=Remedies)
     missing_columns: set[str] = field(default_factory=set)
-    doubts: dict[str, str] = field(default_factory=dict)  # The notes that a column may be no feature, by its name.
     choices: Mapping[str, bool] = field(default_factory=dict)  # Whether the user wants a column, by its name.
     may_drop_garbled: bool = True  # Otherwise each garbled line is an error.
     is_new_project: bool = False  # No experiment file relies on how earlier releases read these tables.

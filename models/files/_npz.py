@@ -22,6 +22,7 @@ _DAMAGED: Final = (
     *(ValueError, TypeError, KeyError, SyntaxError, EOFError, OSError, OverflowError, MemoryError, RuntimeError),
     *(zipfile.BadZipFile, zlib.error),
 )
+COLUMNS_SUFFIX: Final = "_columns"  # `x_columns` may name the columns of `x`.
 _AGAIN: Final = "write it with numpy.savez(FILE, x=..., y=...)"
 
 
@@ -31,6 +32,7 @@ def read_npz(content: bytes, data: DataSection, findings: Findings, labels: Labe
     named = label_names(data) if data.label else ("y",)
     label = named[0] if labels is Labels.CLASSES else None
     wanted = {"features": feature, "label": label, "split": data.split, "group": data.owners}
+    wanted["specimen"] = data.specimen
     arrays = _arrays(content, {key: name for key, name in wanted.items() if name is not None}, findings)
     targets = {name: _targets(content, name, findings) for name in named if labels is Labels.NUMBERS}
     x = arrays["features"]
@@ -57,8 +59,20 @@ def read_npz(content: bytes, data: DataSection, findings: Findings, labels: Labe
         groups=arrays["group"].tolist() if "group" in arrays else None,
         targets={name: y.reshape(len(y), -1) if y.ndim > 1 else y for name, y in targets.items()},
         target_axes=next((y.shape[1:] for y in targets.values()), ()),
+        guessed=data.features is None,
         axes=axes,
+        names=_column_names(content, feature, x.shape[1], findings),
+        aside={data.specimen: np.unique(arrays["specimen"], return_inverse=True)[1] + 1} if data.specimen else {},
     )
+
+
+def _column_names(content: bytes, feature: str, width: int, findings: Findings) -> list[str]:
+    """Return the names of the features' columns, which a data frame had. Raises: UnreadableError."""
+    name = feature + COLUMNS_SUFFIX
+    if f"{name}.npy" not in zipfile.ZipFile(io.BytesIO(content)).namelist():
+        return []
+    names = _arrays(content, {"features": name}, findings)["features"]
+    return list(map(str, names)) if names.shape == (width,) else []
 
 
 def _targets(content: bytes, name: str, findings: Findings) -> NDArray[np.float64]:

@@ -11,11 +11,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.installing import install_extra
+from gossamer.models.files._aside import Aside
 from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, Table
 from gossamer.models.files._bytes import BYTES_MAX
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._nested import feature_names, is_nested, nested_values, with_nested
 from gossamer.models.files._raw import Columns, Raw, Request
+from gossamer.models.files._sheet import LOOKED_AT
 
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
@@ -30,6 +32,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
             findings.say(f"has {file.metadata.num_rows:,} rows", f"allowed {BYTES_MAX:,} bytes in all")
             raise UnreadableError
         table = file.read(columns=list(columns.all), use_threads=False)
+        aside = _aside(pa, file, columns)
     findings.rows = range(table.num_rows)
     values = [_numbers(pa, name, table.column(name), findings) for name in columns.features]
     targets = {name: _targets(name, table.column(name), findings) for name in columns.targets}
@@ -49,7 +52,29 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         left=columns.left,
         targets=targets,
         nested=any(own.ndim > 1 for own in values),
+        aside=aside.columns(),
+        moments=aside.moments(table.num_rows),
     )
+
+
+def _aside(pa: Any, file: Any, columns: Columns) -> Aside:
+    """Read the unused columns that may relate the rows, as the text that a CSV file would have."""
+    kinds = pa.types.is_string, pa.types.is_large_string, pa.types.is_dictionary, pa.types.is_temporal
+    plain = {one.name for one in file.schema_arrow if _is_number(pa, one.type) or any(test(one.type) for test in kinds)}
+    unused = [name for name in columns.unused if name in plain]
+
+    def texts(names: list[str], rows: int) -> Iterator[dict[str, list[str]]]:
+        for batch in file.iter_batches(rows, columns=names, use_threads=False) if names else ():
+            yield {name: _as_text(pa, batch.column(name)) for name in names}
+
+    aside = Aside(next(texts(unused, LOOKED_AT), {}), columns.specimen if columns.specimen in plain else None, ".")
+    for cells in texts(aside.names, BLOCK_ROWS):
+        aside.extend(cells)
+    return aside
+
+
+def _as_text(pa: Any, column: Any) -> list[str]:
+    return [word or "" for word in column.cast(pa.string()).to_pylist()]
 
 
 def parquet_table(path: Path, findings: Findings) -> Table:
@@ -61,7 +86,7 @@ def parquet_table(path: Path, findings: Findings) -> Table:
         if _is_number(pa, column.type):
             values: Cells = column.cast(pa.float64(), safe=False).to_numpy(zero_copy_only=False)
             return values
-        return [word or "" for word in column.cast(pa.string()).to_pylist()]
+        return _as_text(pa, column)
 
     def blocks() -> Iterator[Block]:
         first = 1

@@ -74,8 +74,10 @@ class Raw:
     class_names: tuple[str, ...] = ()  # in order, if the labels had one column per class
     files: NDArray[np.int64] | None = None  # [n]: the number of each row's file, if there are several
     lines: Sequence[int] = ()  # [n]: where each row is in its file, if the format has lines
-    directions: tuple[int, ...] = ()  # by file: 1 if its dates run forwards, -1 if backwards, and otherwise 0
-    before_test: NDArray[np.bool_] | None = None  # as in `Dataset`
+    names: Sequence[str] = ()  # of an array's columns, if it was a data frame
+    moments: NDArray[np.float64] | None = None  # [n]: they rise with the rows' dates within a file, if there are any
+    # Unused columns that may relate the rows, [n] each: floats for numbers, or integers for words, with 0 for none.
+    aside: Mapping[str, NDArray[Any]] = field(default_factory=dict)
     dropped: int = 0  # The number of rows that were left out for their values, apart from test rows.
     first_dropped: str = ""  # Where the first of them is.
 
@@ -95,6 +97,12 @@ class Columns:
     group: str | None
     left: tuple[tuple[str, str], ...] = ()  # not used, and why
     targets: tuple[str, ...] = ()
+    specimen: str | None = None
+
+    @property
+    def unused(self) -> list[str]:
+        """Return the columns from which `Aside` chooses."""
+        return [*(name for name, _ in self.left), *([self.specimen] if self.specimen else ())]
 
     @property
     def all(self) -> tuple[str, ...]:
@@ -137,14 +145,18 @@ class Columns:
         wanted = () if labels is Labels.ELSEWHERE else label_names(data)
         answers = [found for asked in wanted if (found := column_of("label", asked)) is not None]
         part, group = column_of("split", data.split), column_of("group", data.owners)
-        taken = (*answers, part, group)
+        if (specimen := column_of("specimen", data.specimen)) in answers:
+            findings.say(
+                f"column {specimen!r} is the label", f"if another names specimens, {findings.remedies.specimen}"
+            )
+        taken = (*answers, part, group, specimen)
         chosen = [find_column(name, names) for name in data.features or ()]
         for asked, column in zip(data.features or (), chosen, strict=True):
             if column is None:
                 findings.say_missing(asked, "features", meant(asked, names))
             elif column in taken:
                 findings.say(
-                    f"column {asked!r} is a feature, but also the label, group or split",
+                    f"column {asked!r} is a feature, but also the label, group, specimen or split",
                     f"take it out of {findings.remedies.option('features')}",
                 )
         rest = [name for name in names if name not in (*taken, *chosen)]
@@ -166,8 +178,9 @@ class Columns:
         unused = tuple((name, why) for name, why in left if why)
         unused += tuple((name, "the task has no labels") for name in answers if labels is Labels.UNUSED)
         if labels is Labels.CLASSES and len(answers) == 1:
-            return cls(tuple(features), answers[0], part, group, unused)
-        return cls(tuple(features), None, part, group, unused, () if labels is Labels.UNUSED else tuple(answers))
+            return cls(tuple(features), answers[0], part, group, unused, (), specimen)
+        targets = () if labels is Labels.UNUSED else tuple(answers)
+        return cls(tuple(features), None, part, group, unused, targets, specimen)
 
 
 def _say_unnamed_label(names: Sequence[str], data: DataSection, labels: Labels, findings: Findings) -> None:

@@ -20,7 +20,10 @@ class Remedies:
     or_name_classes: str = ", or name the classes in data.classes"
     or_name_features: str = ", or name the columns to use in data.features"
     or_file_names: str = '; if each file holds one class, set data.label = "filename"'
-    to_keep_column: str = "; to use it, name it in data.features"
+    to_keep_column: str = "; to use it, name it in data.features"  # It may have a field for +NAME.
+    to_drop_column: str = "name the others in data.features"  # It may have a field for -NAME.
+    hold_out: str = 'set data.hold_out = "{}"'
+    specimen: str = "name it in data.specimen"
     for_fractional_labels: str = 'set train.task = "regression"'
     for_many_labels: str = ' For measured values, set train.task = "regression"'
     for_rare_labels: str = 'set train.task = "regression"'

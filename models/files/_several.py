@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
 from gossamer.models.files._check import finite_features
@@ -54,9 +55,20 @@ def read_several[Content](
         groups=chained("groups"),
         files=np.repeat(np.arange(len(raws)), counts),
         lines=[line for raw in raws for line in raw.lines],
-        directions=tuple(raw.directions[0] if raw.directions else 0 for raw in raws),
+        moments=_moments(raws),
+        aside={
+            name: np.concatenate([raw.aside[name] for raw in raws])
+            for name, values in raws[0].aside.items()
+            if all(name in raw.aside and raw.aside[name].dtype == values.dtype for raw in raws)
+        },
         targets={name: np.concatenate([raw.targets[name] for raw in raws]) for name in raws[0].targets},
     )
+
+
+def _moments(raws: Sequence[Raw]) -> NDArray[np.float64] | None:
+    if all(raw.moments is None for raw in raws):
+        return None
+    return np.concatenate([np.zeros(len(raw.x)) if raw.moments is None else raw.moments for raw in raws])
 
 
 def _check_counts(raw: Raw, findings: Findings) -> None:

@@ -16,6 +16,7 @@ from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Confirmation
 from gossamer.models.files._check import is_test_part
+from gossamer.models.files._features import series_of
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._label_files import with_label_file
 from gossamer.models.files._labels import stray_rows
@@ -29,7 +30,6 @@ from gossamer.models.files._meaning.units import unit_problem
 from gossamer.models.files._one_hot import with_named_classes
 from gossamer.models.files._raw import Labels, Raw, Request, bare, label_names
 from gossamer.models.files._several import read_several
-from gossamer.models.files._suspects import series_of, without_counts, without_ids
 
 _INCOMPLETE_MAX: Final = 0.2  # A file is refused if a larger share of its rows with readings is incomplete.
 _NAMED: Final = 3
@@ -43,24 +43,20 @@ class _Gaps:
     by_column: dict[str, int]
 
 
-def read_tables(
-    contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels, inputs: int | None
-) -> Raw:
-    """Read and join the tables of [data], for a model with so many `inputs` if known. Raises: UnreadableError."""
-    raw = _read_labelled(contents, data, findings, labels, inputs)
+def read_tables(contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels) -> Raw:
+    """Read and join the tables of [data]. Raises: UnreadableError."""
+    raw = _read_labelled(contents, data, findings, labels)
     if raw.files is not None and not (raw.nested or findings):
         _check_units(raw, data, findings)
     return raw
 
 
-def _read_labelled(
-    contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels, inputs: int | None
-) -> Raw:
+def _read_labelled(contents: Sequence[bytes], data: DataSection, findings: Findings, labels: Labels) -> Raw:
     """Read the tables with their column of labels, or else with a class per file. Raises: UnreadableError."""
     label = ",".join(label_names(data))
     is_asked = PATH_LABEL.fullmatch(label) is not None
     try:
-        return _read(contents, data, findings, labels, inputs)
+        return _read(contents, data, findings, labels)
     except UnreadableError:
         is_missing = (label if is_asked else "label") in findings.missing_columns
         if labels is not Labels.CLASSES or data.label_files or not is_missing:
@@ -77,7 +73,7 @@ def _read_labelled(
             raise
     again.where = data.files[0]
     try:
-        raw = _read(contents, data, again, labels, inputs, names)
+        raw = _read(contents, data, again, labels, names)
     except UnreadableError:
         if is_asked:
             findings.adopt(again)
@@ -108,7 +104,6 @@ def _read(
     data: DataSection,
     findings: Findings,
     labels: Labels,
-    inputs: int | None,
     names: Sequence[str] = (),
 ) -> Raw:
     """Do as `read_tables` says. If there are `names`, they are the class of each file."""
@@ -136,8 +131,6 @@ def _read(
     is_complete = ~np.concatenate([own.rows for own in gaps])
     if raw.class_names and (data.label_files or isinstance(data.label, tuple)):
         findings.note(Confirmation(f"the labels have one column per class, for {len(raw.class_names)} classes"))
-    if raw.guessed and not raw.nested and inputs is not None:
-        raw = without_ids(raw, inputs, findings)
     if findings:
         return raw
     if not is_complete.all():
@@ -154,7 +147,7 @@ def _read(
     if dropped:
         raw = replace(raw, dropped=len(dropped), first_dropped=_place(raw, dropped[0], data, findings))
     findings.rows = list(compress(findings.rows, is_complete))
-    return _only(raw if raw.nested else without_counts(raw, findings), is_complete)
+    return _only(raw, is_complete)
 
 
 def _check_units(raw: Raw, data: DataSection, findings: Findings) -> None:
@@ -244,4 +237,6 @@ def _only(raw: Raw, is_kept: NDArray[np.bool_]) -> Raw:
         targets={name: values[is_kept] for name, values in raw.targets.items()},
         files=raw.file_numbers[is_kept],
         lines=kept(raw.lines) or (),
+        moments=None if raw.moments is None else raw.moments[is_kept],
+        aside={name: values[is_kept] for name, values in raw.aside.items()},
     )

@@ -40,26 +40,23 @@ def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
     values = x[rows].astype(np.float64)
     spread = values.std(axis=0)
     spread[spread == 0] = 1
-    near, far = (np.median(np.square((x[at] - values) / spread).sum(axis=1)) for at in (rows + 1, others))
-    return bool(near < _ALIKE * far)
+    near, far = (np.square((x[at] - values) / spread) for at in (rows + 1, others))
+    # Noisy sensors hide the slow ones in a row's distance. One slow column is no sign, as a table may be sorted by it.
+    slow = np.count_nonzero(near.mean(axis=0) < _ALIKE * far.mean(axis=0))
+    return bool(np.median(near.sum(axis=1)) < _ALIKE * np.median(far.sum(axis=1)) or slow >= max(2, x.shape[1] / 4))
 
 
 def choose_tests(
-    labels: NDArray[Any],
-    groups: NDArray[Any],
-    order: Order,
-    fraction: float = 0.2,
-    is_reversed: NDArray[np.bool_] | bool = False,
+    labels: NDArray[Any], groups: NDArray[Any], order: Order, fraction: float = 0.2
 ) -> tuple[NDArray[np.bool_], str]:
-    """Mark a `fraction` of each group's rows, and describe them. In rows that are `is_reversed`, time runs backwards.
+    """Mark a `fraction` of each group's rows, and describe them.
 
     A log gives its end if each class has its share of that. Otherwise each class gives its own end.
     """
     share = Fraction(str(fraction))
     is_test = np.zeros(len(labels), np.bool_)
     is_by_class = order is not Order.TIME
-    for group in places_of(groups):
-        rows = group[::-1] if np.broadcast_to(is_reversed, len(labels))[group[0]] else group
+    for rows in places_of(groups):
         classes = [rows[own] for own in places_of(labels[rows])]
         if order is Order.NONE:
             is_test[np.concatenate(classes)[round(1 / share) - 1 :: round(1 / share)]] = True
@@ -72,13 +69,13 @@ def choose_tests(
             is_test[rows], is_by_class = False, True
         is_test[ends] = True
     if not is_test.any() and groups.any():  # Each group is too short to give a share.
-        return choose_tests(labels, np.zeros_like(groups), order, fraction, is_reversed)
+        return choose_tests(labels, np.zeros_like(groups), order, fraction)
     if order is not Order.UNKNOWN and len(classes := places_of(labels)) > 1:
         for own in classes:  # A rare class may have too few rows in each group, but enough in all.
             if not _is_fair(found := int(is_test[own].sum()), fraction * len(own)) and found < fraction * len(own):
-                others = own[~is_test[own]][:: 1 if np.all(is_reversed) else -1]
+                others = own[~is_test[own]][::-1]
                 is_test[others[: math.floor(share * len(own)) - found]], is_by_class = True, True
-    which = "an evenly spread" if order is Order.NONE else "the newest" if np.any(is_reversed) else "the last"
+    which = "an evenly spread" if order is Order.NONE else "the last"
     return is_test, f"{which} {fraction * 100:g} %{' of each class' * bool(is_by_class and labels.any())}"
 
 

@@ -80,7 +80,7 @@ def test_a_record_states_the_defaults():
     assert main(["run", "tiny.toml", *(f"--set={one}" for one in options), "--engine=numpy", "--out=run"]) == 0
     stated = tomllib.loads(Path("run/experiment.toml").read_text())
     expected = {
-        "data": {"hold_out": "random", "test_max": 6_666_666},
+        "data": {"hold_out": "auto", "test_max": 6_666_666},
         "train": {"dp_delta": 1e-5, "dp_clip": 1.0, "task_options": {"standardize": True}},
         "policy": {"frames": "independent"},
         "radio": {"kind": "wifi"},

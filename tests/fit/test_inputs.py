@@ -59,12 +59,12 @@ def test_groups_stay_on_one_side(tmp_path: Path) -> None:
     assert problem.linear.input == (6, 1, 3)
 
 
-def test_overlapping_windows_are_noticed_and_share_no_reading(tmp_path: Path, capsys: pytest.CaptureFixture) -> None:
+def test_overlapping_windows_are_noticed_and_share_no_reading(tmp_path: Path) -> None:
     series = np.random.default_rng(1).permutation(1700)
     windows = series[4 * np.arange(400)[:, None] + np.arange(16)]
     np.savez(tmp_path / "d.npz", x=windows.astype(np.float32), y=np.arange(400) // 7 % 2)
     problem = data_problem(tmp_path / "d.npz", [], 1, Terminal())
-    assert "overlapping windows" in capsys.readouterr().err
+    assert problem.split == "by time" and "overlaps" in problem.test_rows
     train, *others = (
         set(readings_of(problem, part.x * 32 + 128).ravel())
         for part in (problem.train, problem.validation, problem.test)

@@ -159,17 +159,18 @@ def test_everything_wrong_with_a_table_is_told_at_once(own: Callable[..., Experi
     ]
     (tmp_path / "bad.csv").write_text("\n".join(lines))
     fill = "fill in or leave out these samples"
-    numbers = "write numbers, or name the columns to use in data.features"
+    or_column = ", or name the columns to use in data.features"
+    numbers = f"write numbers{or_column}"
     assert problems(own('file = "bad.csv"')) == [
         "has 1 sample of class 5: too few to learn from and to test with; give each class 2 or more, or leave it out. "
         'For measured values, set train.task = "regression"',
         f"column 'c': not a number in lines 3, 7; {numbers}",
         "2 cells, the table has 4 columns, in line 6; write a cell for each column",
-        f"column 'a': no value in line 3; {fill}",
-        f"column 'b': no value in lines 2, 8; {fill}",
-        f"label 'label': no value in line 8; {fill}",
+        f"column 'a': no value in line 3; {fill}{or_column}",
+        f"column 'b': no value in lines 2, 8; {fill}{or_column}",
         f"column 'b': an infinite value in line 5; {fill}",
         "column 'c': a value too large for a 32-bit float in line 8; scale the column",
+        f"label 'label': no value in line 8; {fill}",
         "model.layers: the first width is 2, bad.csv has 3 features; begin with 3",
         "model.layers: the last width is 2, bad.csv has 3 classes; end with 3",
     ]

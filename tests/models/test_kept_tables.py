@@ -102,7 +102,7 @@ def test_columns_of_classes_and_an_id_need_no_header(tmp_path):
     found, said = dealt(tmp_path, files, file="*.csv", partition="groups", label=("4", "5", "6"))
     assert found.dataset.y.tolist() == [2, 1] * 10 + CLASSES
     assert found.dataset.x[[0, 20]].tolist() == [[1, 2.5], [0, 0.5]]
-    assert mentions(said, "per class") and mentions(said, "'1'", "ID", "left out")
+    assert mentions(said, "per class") and mentions(said, "column_1", "ID", "left out")
 
 
 def test_a_first_row_that_ends_in_0_and_1_is_no_header(tmp_path):
@@ -111,10 +111,11 @@ def test_a_first_row_that_ends_in_0_and_1_is_no_header(tmp_path):
 
 
 @pytest.mark.parametrize("task, layers", [("classification", (3, 3)), ("regression", (3, 1))])
-def test_an_id_that_the_model_has_an_input_for_stays_with_a_warning(tmp_path, task, layers):
+def test_an_id_is_a_feature_only_if_it_is_named(tmp_path, task, layers):
     files = {"t.csv": table("{id},{board},{noise},{label}", header="serial,a,b,label\n")}
-    found, said = dealt(tmp_path, files, layers, task=task)
-    assert found.dataset.x[:3, 0].tolist() == [0, 7, 14] and mentions(said, "'serial'", "ID")
+    assert mentions(refusal(tmp_path, files, layers, task=task), "without 'serial'", "data.features", "begin with 2")
+    found, said = dealt(tmp_path, files, layers, task=task, features=("serial", "a", "b"))
+    assert found.dataset.x[:3, 0].tolist() == [0, 7, 14] and not said
 
 
 @pytest.mark.parametrize(
@@ -155,24 +156,23 @@ def test_a_few_incomplete_rows_are_left_out_and_many_are_refused(tmp_path):
     lines[3], lines[6] = "2,0,NA,2", "5,0,1.5,"
     found, said = dealt(tmp_path, {"t.csv": "\n".join(lines)})
     assert found.dataset.y.tolist() == CLASSES[:2] + CLASSES[3:5] + CLASSES[6:]
-    assert mentions(said, "2 of 20 rows", "'b'", "line 4") and mentions(said, "'n'", "row counter")
+    assert mentions(said, "2 of 20 rows", "'b'", "line 4") and mentions(said, "n looks like", "counter")
     lines[7:10] = ["6,0,,1", "7,0,,0", "8,0,,2"]
     assert mentions(refusal(tmp_path, {"t.csv": "\n".join(lines)}), "'b'", "no value")
 
 
-def test_a_random_split_of_a_log_gets_a_warning_and_a_sorted_table_does_not(tmp_path):
+def test_a_log_without_a_clock_is_refused_and_a_table_sorted_by_class_is_not(tmp_path):
     draw = np.random.default_rng(1)
 
-    def said(x: np.ndarray, **data: Any) -> str:
-        text = "a,b,label\n" + "".join(f"{a},{b},{row // 100}\n" for row, (a, b) in enumerate(x))
-        return dealt(tmp_path, {"t.csv": text}, **data)[1]
+    def files(x: np.ndarray) -> dict[str, str]:
+        return {"t.csv": "a,b,label\n" + "".join(f"{a},{b},{row // 100}\n" for row, (a, b) in enumerate(x))}
 
-    drifting = draw.normal(size=(300, 2)).cumsum(axis=0)
-    assert mentions(said(drifting), "order of time", "data.hold_out")
-    assert said(drifting, hold_out="random") == ""
-    assert said(draw.normal(size=(300, 2)) + 50 * (np.arange(300) // 100)[:, None]) == ""
+    drifting = files(draw.normal(size=(300, 2)).cumsum(axis=0))
+    assert mentions(refusal(tmp_path, drifting), 'data.hold_out = "last"', 'data.hold_out = "random"')
+    assert dealt(tmp_path, drifting, hold_out="random")[1] == ""
+    assert dealt(tmp_path, files(draw.normal(size=(300, 2)) + 50 * (np.arange(300) // 100)[:, None]))[1] == ""
     dated = table("2017/12/22,10:{row:02}:00,{board},{noise},{label}", header="Date,Time,a,b,label\n")
-    assert "order of time" in dealt(tmp_path, {"t.csv": dated})[1]
+    assert sorted(dealt(tmp_path, {"t.csv": dated})[0].test) == [16, 17, 18, 19]
 
 
 def test_a_log_is_tested_on_its_newest_rows(tmp_path):

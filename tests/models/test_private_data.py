@@ -167,7 +167,7 @@ def test_a_built_in_table_is_standardized_on_its_test_samples() -> None:
 def test_validation_and_calibration_use_only_held_out_samples() -> None:
     x, y = samples()
     x[:, 0] = np.arange(ROWS)
-    data = write("npz", x, y) | {"split": "part", "scaling": "none"}
+    data = write("npz", x, y) | {"split": "part", "scaling": "none", "features": ["x"]}
     job = job_of(data | {"common_validation": 12})
     (common,) = {tuple(x[:12, 0]) for x, _ in job.shards}
     assert sorted([*common, *job.test_x[:, 0]]) == list(range(90, 120))

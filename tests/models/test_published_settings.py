@@ -18,7 +18,9 @@ from gossamer.job import Job
 from tests.conformance.test_equal import first_difference, run
 from tests.messages import mentions
 
-X = np.column_stack([np.random.default_rng(1).permutation(200), np.random.default_rng(2).normal(size=(200, 2)) * 99])
+X = np.column_stack(
+    [np.random.default_rng(1).permutation(200) * 7, np.random.default_rng(2).normal(size=(200, 2)) * 99]
+)
 Y = np.arange(200) % 4
 BASE: dict[str, Any] = {
     "experiment": {"name": "e", "seed": 1, "nodes": 5, "rounds": 2},

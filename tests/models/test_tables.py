@@ -174,21 +174,18 @@ def numbered(start=0, name="number", label=lambda n: n // 20):
 def test_a_column_that_counts_rows_is_left_out(tmp_path, start, name):
     dataset, found = load(tmp_path, numbered(start, name))
     assert not found and dataset.x.shape == (60, 1)
-    assert dataset.notes == (f"column {name!r} is a row counter and was skipped; to use it, name it in data.features",)
+    assert mentions(dataset.notes, f"{name} looks like", "counter", "left out", "data.features")
     dataset, found = load(tmp_path, numbered(start, name), features=(name, "a"))
     assert not found and dataset.x.shape == (60, 2)
-    assert dataset.notes == (f"column {name!r} is a row counter, so a model may learn the file's order from it",)
+    assert not dataset.notes
 
 
-def test_ids_and_answers_are_warned_of(tmp_path):
+def test_ids_and_answers_are_left_out(tmp_path):
     order = np.random.default_rng(2).permutation(60)
     rows = [f"{order[n]},{n % 7}.5,{10 + n // 20},{n // 20}" for n in range(60)]
     dataset, found = load(tmp_path, "\n".join(["id,a,code,kind", *rows]))
-    assert not found and dataset.x.shape == (60, 3)
-    assert dataset.notes == (
-        "column 'id' has a different integer in every row; if it is an ID, leave it out",
-        "column 'code' determines the label of every row; if it is derived from the label, leave it out",
-    )
+    assert not found and dataset.x.shape == (60, 1)
+    assert mentions(dataset.notes, "id looks like an ID") and mentions(dataset.notes, "code is a copy of the class")
 
 
 def test_small_bytes_are_not_made_smaller(tmp_path):

@@ -178,8 +178,8 @@ def test_confirmations_are_notes_and_no_warnings(tmp_path, capsys):
     data = {"file": [tmp_path / "a.csv", tmp_path / "b.csv"], "partition": "groups", "hold_out": "last"}
     done = gs.run(tables(model={"layers": [1, 1]}) | {"data": data}, out=tmp_path / "run", engine="numpy")
     notes = [line for line in "".join(capsys.readouterr()).splitlines() if line.startswith("note:")]
-    for text in "are the test set", "each file stays on one node":
-        assert text in "".join(notes) and text not in "".join(done.warnings)
+    assert "each file stays on one node" in "".join(notes) and not done.warnings
+    assert done.test_rows == "the last 20 % in each file"
 
 
 def test_classes_keep_the_outputs_that_saved_weights_gave_them(tmp_path):

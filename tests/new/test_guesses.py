@@ -35,7 +35,7 @@ def write(name: str, header: str, *columns) -> Path:
 
 def read_with(name: str, values):
     header = "" if name == "column_1" else f"{name},noise,label"
-    return read_tables([write("table.csv", header, values, NOISE, CLASSES)], None if header else "3")
+    return read_tables([write("table.csv", header, values, NOISE, CLASSES)], None if header else "3", hold_out="random")
 
 
 @pytest.mark.parametrize(

@@ -71,7 +71,7 @@ def rows_tested_by_a_trial():
 def test_a_new_project_a_trial_and_a_run_test_a_log_on_the_same_rows(name):
     y, wanted = LOGS[name]
     write_log(y)
-    assert deal(read_tables([Path("data")], None, ["+a"])).tests.tolist() == wanted
+    assert deal(read_tables([Path("data")], None, ["+a"], hold_out="last")).tests.tolist() == wanted
     assert rows_tested_by_a_run() == rows_tested_by_a_trial() == wanted
 
 
@@ -101,12 +101,11 @@ def test_the_end_of_a_log_must_have_about_its_share_of_a_class(late, is_end):
     assert is_test[320:].all() == is_end != ("each class" in which) and is_test.sum() == 80
 
 
-@pytest.mark.parametrize(("order", "is_reversed"), [(Order.TIME, False), (Order.TIME, True), (Order.NONE, False)])
-def test_a_class_that_is_rare_in_every_file_is_tested(order, is_reversed):
+@pytest.mark.parametrize("order", [Order.TIME, Order.NONE])
+def test_a_class_that_is_rare_in_every_file_is_tested(order):
     labels = np.tile([0] * 48 + [1] * 2 + [0] * 2, 10)
-    is_test, _ = choose_tests(labels, np.arange(520) // 52, order, is_reversed=is_reversed)
-    wanted = [48, 49, 100, 101] if is_reversed else [464, 465, 516, 517]
-    assert np.flatnonzero(is_test & (labels == 1)).tolist() == wanted and is_test.sum() == 104
+    is_test, _ = choose_tests(labels, np.arange(520) // 52, order)
+    assert np.flatnonzero(is_test & (labels == 1)).tolist() == [464, 465, 516, 517] and is_test.sum() == 104
 
 
 def test_a_class_gets_its_share_if_only_one_file_gives_a_row():

@@ -44,9 +44,9 @@ def signals_in(folder="in", **options):
     return read_signals([Path(folder)], Request(**options), print)
 
 
-def experiment_on(pattern, inputs=None, public=None, **options):
+def experiment_on(pattern, public=None, **options):
     data, _ = complete_data(DataSection(file=(pattern,), scaling="none", **options), Path())
-    return read(data, inputs=inputs, public=public)[0]
+    return read(data, public=public)[0]
 
 
 def write_log(clock, sensor, rng):
@@ -79,9 +79,11 @@ def test_all_readers_find_the_clock_and_the_sensors_by_any_names(seed):
         samples = read_tables([Path("in")], None, [f"+{sensor}"])
     assert np.allclose(samples.x, wanted)
 
-    assert np.allclose(experiment_on("in/log.csv", inputs=2).x, wanted)
-    whole = experiment_on("in/log.csv", inputs=3)
-    assert whole.x.shape[1] == 3 and sum("clock" in note and "data.features" in note for note in whole.notes) == 1
+    found = experiment_on("in/log.csv")
+    assert mentions(found.notes, f"{clock} looks like", "left out", "data.features")
+    if sensor in ("timestamp", "uptime"):
+        found = experiment_on("in/log.csv", features=tuple(sensors))
+    assert np.allclose(found.x, wanted)
 
     trace = read_recording(Path("in/log.csv"), Wanted(2, ("far", "near"), TracesSection()))
     assert trace.rows["ms"].tolist() == list(range(0, 6000, 20))
@@ -262,7 +264,10 @@ def test_a_board_whose_sensor_has_another_level_is_named(factor):
     for name in "poke", "wave", "idle":
         readings = gesture(name, 0, 300) * (factor if name == "wave" else 1)
         write(f"boards/{name}.csv", "a,b,c,label", readings, np.arange(300) // 150)
-    for said in signals_in("boards", kind="states").warnings, read_tables([Path("boards")], None).notes:
+    for said in (
+        signals_in("boards", kind="states").warnings,
+        read_tables([Path("boards")], None, hold_out="last").notes,
+    ):
         assert ["wave.csv" in line for line in said if "another unit" in line] == ([] if factor in (1, 3) else [True])
 
 
@@ -316,7 +321,7 @@ def test_one_ambient_column_does_not_outweigh_several_weak_sensors():
     rng = np.random.default_rng(0)
     for (level, kind), (room, name) in product(enumerate(["air", "tea"]), enumerate(["hall", "shed"])):
         write(f"in/{name}/{kind}.csv", "a,b,c,temp", rng.normal([2 * level] * 3 + [40 * room], 1, (200, 4)))
-    assert read_tables([Path("in")], None).classes == ("air", "tea")
+    assert read_tables([Path("in")], None, hold_out="last").classes == ("air", "tea")
     assert experiment_on("in/*/*.csv", label="filename", features=("a", "temp")).class_names == ("air", "tea")
 
 
@@ -328,7 +333,7 @@ def test_a_class_may_be_named_like_a_split_or_a_take(names, label):
     for (name, kind), take in product(zip(names, ["poke", "wave", "lift"], strict=True), range(3)):
         write(f"in/{name}/{take}.csv", "ax,ay,az", gesture(kind, take))
     assert make_plan(signals_in(label=label), Request()).classes == (*names, "rest")
-    assert read_tables([Path("in")], label).classes == tuple(names)
+    assert read_tables([Path("in")], label, hold_out="last").classes == tuple(names)
 
 
 def test_ids_that_change_often_and_a_disordered_clock_are_no_channels():

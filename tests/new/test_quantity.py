@@ -177,11 +177,13 @@ def test_a_log_is_tested_on_its_end_and_a_sensor_may_equal_the_target():
     assert tables.samples.features == ("cheap", "door") and tables.tests.tolist() == list(range(240, 300))
 
 
-def test_a_sweep_is_tested_throughout_unless_it_has_times():
+def test_a_sweep_needs_the_option_unless_it_has_times():
     x = np.column_stack([np.sort(X[:, 0]), np.arange(300) * 60 + 1_700_000_000])
-    for columns, last in (["adc"], 4), (["adc", "time"], 240):
-        table = write("sweep.csv", [*columns, "y"], x[:, : len(columns)], -np.sort(Y))
-        assert deal(read_tables([table], "y")).tests[0] == last
+    table = write("sweep.csv", ["adc", "y"], x[:, :1], -np.sort(Y))
+    with pytest.raises(GossamerError, match=r"--hold-out last.*--hold-out random"):
+        read_tables([table], "y")
+    assert deal(read_tables([table], "y", hold_out="random")).tests[0] == 4
+    assert deal(read_tables([write("sweep.csv", ["adc", "time", "y"], x, -np.sort(Y))], "y")).tests[0] == 240
 
 
 def test_fractions_that_cannot_be_learned_get_their_own_reason():

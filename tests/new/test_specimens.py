@@ -1,4 +1,4 @@
-"""Repeated measurements do not flatter a score unnoticed, and missing values are left out."""
+"""Repeated measurements do not flatter a score, and missing values are left out."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from sklearn.datasets import load_diabetes, load_wine
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._new.tables import deal, read_tables, specimen_warnings
+from gossamer.fleet._new.tables import deal, read_tables
 from tests.messages import mentions
 from tests.new.test_guesses import write
 
@@ -33,30 +33,32 @@ def dealt(header, *columns, specimen=None):
     return deal(read_tables([write("t.csv", header, *columns)], label, specimen=specimen))
 
 
-def warnings(tables):
-    return list(specimen_warnings(tables.samples, tables.taught, tables.tests))
+def shares_fruits(tables):
+    return not set(FRUIT[tables.tests]).isdisjoint(FRUIT[tables.taught])
 
 
 def test_equal_targets_reveal_specimens():
-    assert mentions(
-        warnings(dealt("a,b,c,d,brix", BANDS, BRIX)), "same brix", "RMSE of 0.", "but 2.", "--specimen COLUMN"
-    )
+    tables = dealt("a,b,c,d,brix", BANDS, BRIX)
+    assert not shares_fruits(tables) and "values of the target" in tables.origin
 
 
 @pytest.mark.parametrize(("ids", "labels"), [(NAMES, RIPE), (FRUIT, RIPE), (FRUIT, BRIX)])
 def test_a_column_reveals_specimens(ids, labels):
-    (warning,) = warnings(dealt("a,b,c,d,fruit,label", BANDS, ids, labels))
-    assert mentions(warning, "same fruit", "--specimen fruit")
+    tables = dealt("a,b,c,d,fruit,label", BANDS, ids, labels)
+    assert not shares_fruits(tables) and "6 of the 30 specimens in fruit" in tables.origin
+    assert tables.samples.features == tuple("abcd")
 
 
 @pytest.mark.long
-def test_honest_tables_get_no_warning():
-    assert not warnings(dealt("a,b,c,d,fruit,brix", BANDS[:, 1:], BRIX + BANDS[:, 0] / 9, FRUIT, BRIX))
-    assert not warnings(dealt("a,b,c,d,fruit,label", BANDS[:, 1:], BRIX, NAMES, RIPE))
+def test_specimens_that_do_not_flatter_change_nothing():
     steps = RANDOM.integers(1, 13, 400) / 2  # A calibration has set points.
-    assert not warnings(dealt("a,ppm", (np.sqrt(steps) + RANDOM.normal(0, 0.01, 400)).round(3), steps))
-    for table in load_diabetes(), load_wine():
-        assert not warnings(dealt("", table.data, table.target))
+    for tables in (
+        dealt("a,b,c,d,fruit,brix", BANDS[:, 1:], BRIX + BANDS[:, 0] / 9, FRUIT, BRIX),
+        dealt("a,b,c,d,fruit,label", BANDS[:, 1:], 9 * np.sign(BRIX - 12) + BRIX, NAMES, RIPE),
+        dealt("a,ppm", (np.sqrt(steps) + RANDOM.normal(0, 0.01, 400)).round(3), steps),
+        *(dealt("", table.data, table.target) for table in (load_diabetes(), load_wine())),
+    ):
+        assert "evenly spread" in tables.origin
 
 
 @pytest.mark.parametrize(("labels", "option"), [(BRIX, "Fruit"), (RIPE, "1")])
@@ -66,7 +68,7 @@ def test_tested_specimens_are_not_taught(labels, option, name):
     assert len(set(FRUIT[tables.tests])) == 6 and len(tables.tests) == 48 and len(tables.taught) == 192
     assert set(FRUIT[tables.tests]).isdisjoint(FRUIT[tables.taught]) and "6 of the 30 specimens" in tables.origin
     assert len(tables.boards) == (2 if "user" in name else 3)
-    assert set(RIPE[tables.tests]) == {"ripe", "green"} and not warnings(tables)
+    assert set(RIPE[tables.tests]) == {"ripe", "green"}
 
 
 def test_the_specimens_may_be_the_persons_that_choose_the_boards():
@@ -77,34 +79,33 @@ def test_the_specimens_may_be_the_persons_that_choose_the_boards():
 
 @pytest.mark.parametrize(
     ("ids", "option", "said"),
-    [(RIPE, "id", "2 specimens, too few"), (FRUIT, "ids", "no column 'ids'"), (FRUIT, "6", "is the label")],
+    [(RIPE, "id", "too few.* 2 specimens"), (FRUIT, "ids", "no column 'ids'"), (FRUIT, "6", "is the label")],
 )
 def test_a_column_that_cannot_name_specimens_is_refused(ids, option, said):
     with pytest.raises(GossamerError, match=said):
         dealt("id,a,b,c,d,label", ids, BANDS, RIPE, specimen=option)
 
 
-def test_a_test_file_that_shares_specimens_is_named():
+@pytest.mark.parametrize("option", [{"specimen": "id"}, {"hold_out": "last"}])
+def test_a_test_file_leaves_no_choice(option):
     parts = ("t.csv", slice(200)), ("test.csv", slice(200, 210))
     files = [write(name, "id,a,b,c,d,label", NAMES[rows], BANDS[rows], BRIX[rows]) for name, rows in parts]
-    assert mentions(warnings(deal(read_tables(files, None, specimen="id"))), "share 10 specimens of id")
+    with pytest.raises(GossamerError, match=r"no effect.*test\.csv"):
+        read_tables(files, None, **option)
 
 
+@pytest.mark.parametrize("option", [["--specimen", "id"], ["--hold-out", "last"]])
 @pytest.mark.parametrize("options", [[], ["t.csv", "--as", "events"], ["t.csv", "--rate", "50"]])
-def test_specimens_need_rows(options, capsys):
-    assert main(["new", "p", "--from", "arduino", "--specimen", "id", *options])
-    assert mentions(capsys.readouterr().err, "--specimen", "only to tables") and not Path("p").exists()
+def test_the_choice_of_test_rows_needs_rows(option, options, capsys):
+    assert main(["new", "p", "--from", "arduino", *option, *options])
+    assert mentions(capsys.readouterr().err, option[0], "only to tables") and not Path("p").exists()
 
 
 @pytest.mark.long
-def test_the_command_warns_and_its_advice_gives_an_honest_score(capsys):
+def test_the_command_gives_an_honest_score_without_an_option(capsys):
     write("t.csv", "a,b,c,d,fruit,label", BANDS, NAMES, BRIX)
     assert main(["new", "p", "--from", "arduino", "t.csv"]) == 0
-    said = capsys.readouterr().out
-    assert "--specimen fruit\nnext:" in said and "hardly better than the mean" not in said
-    assert main(["new", "q", "--from", "arduino", "t.csv", "--specimen", "fruit"]) == 0
-    said = capsys.readouterr().out
-    assert "--specimen" not in said and "hardly better than the mean" in said
+    assert mentions(" ".join(capsys.readouterr().out.split()), "6 of the 30 specimens", "hardly better than the mean")
 
 
 def log(is_off, other):

@@ -151,6 +151,14 @@ def new(
             show_default=False,
         ),
     ] = None,
+    hold_out: Annotated[
+        Literal["last", "random"] | None,
+        typer.Option(
+            help="For tables: test on the last rows, as a log needs, or on rows from all over the table."
+            " By default, a clock or repeated specimens decide.",
+            show_default=False,
+        ),
+    ] = None,
     verbose: Verbose = False,
 ) -> None:
     """Create a project folder from a template.
@@ -173,6 +181,7 @@ def new(
         network,
         with_samples,
         specimen,
+        hold_out,
         is_verbose=verbose,
     )
 

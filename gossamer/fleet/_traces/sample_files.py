@@ -118,7 +118,8 @@ def _read(fleet: Fleet, folder: Path, label: tuple[str, ...]) -> tuple[DataSecti
     data, problems = complete_data(
         data if data.kind else data.model_copy(update={"format": "csv"}), Path(), option_name
     )
-    findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(option_name))
+    wanted = dict.fromkeys(fleet.own.features if isinstance(fleet.own.features, tuple) else (), True)
+    findings = Findings(data.files[0], notes=notes, remedies=Remedies.for_classes(option_name), choices=wanted)
     task = ONE_NUMBER if fleet.own.target else None
     dataset, problems = (None, problems) if problems else read_noting(findings, data, task=task, inputs=channels)
     if problems or dataset is None:

@@ -16,7 +16,10 @@ _NEARLY_ALWAYS: Final = 0.97
 _EVEN_SHARE: Final = 0.8
 _EVEN_TOLERANCE: Final = 0.2
 _UNIX_S: Final = (1e9, 4e9)
+_DATES: Final = (19000101, 20991231)
 _REPEATS_MIN: Final = 4  # Where so many repeated values are expected, a sensor has none with a chance of exp(-4).
+_SERIALS_MIN: Final = 30
+_ROWS_GLANCED: Final = 200
 _PAUSE_STEPS: Final = 10  # A shorter delay is jitter, or a few lost readings.
 _RATE_MIN_HZ: Final = 0.9  # An unknown unit is the largest one that gives more than this rate.
 _UNITS_S: Final = {unit: ms / 1000 for unit, ms in headers.MS_PER.items()}
@@ -45,6 +48,41 @@ class Series:
         """Tell whether it is a clock or a counter that follows the order of the rows."""
         return any(map(self._runs_like_clock, self._steps()))
 
+    def times(self) -> NDArray[np.float64] | None:
+        """Return numbers that rise with the rows' time, if it is a clock. A mere counter says nothing about time."""
+        is_named = headers.is_time_name(self.name) or headers.mentions_time(self.name) or self._is_vague_time()
+        if self.values.min() == self.values.max():
+            return None
+        if self._has_dates():
+            return self.values.astype(np.float64)
+        if not (is_named or self.values.min() >= _UNIX_S[0]):
+            return None
+        if self.is_clock():  # It may start again, so the order of the rows is safer than its values.
+            steps = self._steps()[0]
+            return (-1 if np.sum(steps < 0) > np.sum(steps > 0) else 1) * np.arange(len(self.values), dtype=np.float64)
+        return self.values.astype(np.float64) if self.is_shuffled_clock() else None
+
+    def only_rises(self) -> bool:
+        """Tell whether values without a sensor's name rise in every row, as irregular serial numbers do."""
+        if len(self.values) <= _SERIALS_MIN or headers.is_sensor_name(self.name):
+            return False
+        return any((steps > 0).all() for steps in self._steps())
+
+    def is_whole(self) -> bool:
+        """Tell whether all values are integers."""
+        return bool(self.values[0] == np.floor(self.values[0]) and (self.values == np.floor(self.values)).all())
+
+    def _has_dates(self) -> bool:
+        """Tell whether all values are dates such as 20260131."""
+        if not _DATES[0] <= self.values[0] <= _DATES[1] or len(self.values) < ROWS_MIN:
+            return False
+        year, month, day = self.values // 10_000, self.values // 100 % 100, self.values % 100
+        is_valid = (np.abs(year - year[0]) < 100) & (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
+        return self.is_whole() and bool(is_valid.all())
+
+    def _is_vague_time(self) -> bool:
+        return self.name.lower() == "t" or "temps" in headers.words_of(self.name)
+
     def _runs_like_clock(self, steps: NDArray[np.float64]) -> bool:
         """Judge by the steps. The less the name suggests a clock, the more regular they must be."""
         name = self.name
@@ -60,14 +98,14 @@ class Series:
         if headers.COUNTER_NAME.fullmatch(name):
             return _advances(changes)
         # From here on, steps of 0 count against a clock. Without them, any slow, rounded reading has even steps.
-        if self.is_recording or name.lower() in ("column_1", "t") or "temps" in headers.words_of(name):
+        if self.is_recording or name == "column_1" or self._is_vague_time():
             return _advances(steps)
         return _rises(steps, 1) and _are_even(steps)
 
     def is_shuffled_clock(self) -> bool:
         """Tell whether it is a clock, whatever the order of the rows."""
         is_moment = bool(headers.MOMENT_NAME.search(self.name) or self.values.min() >= _UNIX_S[0])
-        return headers.is_time_name(self.name) and (is_moment or self._is_evenly_spaced())
+        return self._has_dates() or (headers.is_time_name(self.name) and (is_moment or self._is_evenly_spaced()))
 
     def is_other_time(self) -> bool:
         """Tell whether it is the time from one reading to the next, or a clock whose rows arrived out of order."""
@@ -78,15 +116,24 @@ class Series:
 
     def is_row_number(self, is_first: bool) -> bool:
         """Tell whether its integers number the rows of each group, in any order."""
-        values = self.values.astype(np.float64)
-        is_dense = is_first and len(values) >= ROWS_MIN and values.min() >= 0 and values.max() <= 2 * len(values)
-        if headers.is_sensor_name(self.name) or not (is_dense or headers.COUNTER_NAME.fullmatch(self.name)):
+        values, groups = self.values[self.groups >= 0].astype(np.float64), self.groups[self.groups >= 0]
+        if headers.is_sensor_name(self.name) or len(values) < ROWS_MIN:
+            return False
+        start = values[:_ROWS_GLANCED][groups[:_ROWS_GLANCED] == groups[0]]
+        if len(np.unique(start)) < len(start):  # This spares most sensors the sorting.
+            return False
+        order = np.lexsort([values, groups])
+        gaps = np.diff(values[order])[np.diff(groups[order]) == 0]
+        if not len(gaps) or not gaps.all():
             return False
         # Random readings from a range of r values would repeat in about n (n - 1) / 2r pairs of a group's n rows.
-        sizes = np.bincount(self.groups[self.groups >= 0])
-        expected_repeats = np.sum(sizes * (sizes - 1) / 2) / (np.ptp(values) + 1)
-        pairs = np.column_stack([self.groups, values])[self.groups >= 0]
-        return bool(expected_repeats >= _REPEATS_MIN) and len(np.unique(pairs, axis=0)) == len(pairs)
+        sizes = np.bincount(groups)
+        is_dense = is_first and values.min() >= 0 and values.max() <= 2 * len(values)
+        if is_dense or headers.COUNTER_NAME.fullmatch(self.name):
+            if np.sum(sizes * (sizes - 1) / 2) / (np.ptp(values) + 1) >= _REPEATS_MIN:
+                return True
+        # Serial numbers come in series, which may lie far apart. Readings that are as close would repeat.
+        return bool(np.median(gaps) == 1 and len(gaps) >= _SERIALS_MIN)
 
     def doubt(self) -> str | None:
         """Say what a column that stays a feature has in common with a clock, if anything."""

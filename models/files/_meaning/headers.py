@@ -8,13 +8,14 @@ from typing import Final
 
 from gossamer.models.files._raw import folded
 
-_NUMBER: Final = r"[ _.-]?(id|name|no|nr|num|number|index|idx)\.?"
+_NUMBER: Final = r"[ _.-]?(id|name|no|nr|num|number|index|idx|code|#)\.?"
 OWNER_NAME: Final = re.compile(
     r"(?i)(user|subj(ect)?|person|participant|volunteer|speaker|patient|wearer|player|device|board|node|phone)"
     rf"({_NUMBER})?|(sensor|station|client){_NUMBER}|mac([ _]?address)?"
 )
 ID_NAME: Final = re.compile(
     rf"(?i)(.*[ _])?id|(?-i:.*[a-z]I[dD])|(session|recording|trial|take|run|experiment|repetition|file)({_NUMBER})?"
+    rf"|(serial|specimen)({_NUMBER})?|s/?n"
 )
 CLASS_NAME: Final = re.compile(r"(?i)labels?|class(es)?|target|category")
 # These two count only in recordings. In a table of samples, `window` and `state` may well be switches.
@@ -102,7 +103,8 @@ def is_bookkeeping_name(name: str) -> bool:
 def is_sensor_name(name: str) -> bool:
     """Tell whether a name has a word for a measured quantity or its unit, as `soilMoisture` and `range_cm` do."""
     words = words_of(re.sub(r"\d", " ", name))
-    return any(map(_SENSOR_WORD.fullmatch, words)) and not {"time", "timestamp", "millis", "id"} & set(words)
+    is_measured = any(map(_SENSOR_WORD.fullmatch, words)) and not {"time", "timestamp", "millis", "id"} & set(words)
+    return is_measured or "flight" in words
 
 
 def names_motion(names: Iterable[str]) -> bool:

@@ -23,6 +23,8 @@ ID: Final = "looks like an ID"
 OWNER: Final = "names a person or a device"
 COPY: Final = "is a copy of the class"
 CONSTANT: Final = "is constant within each class"
+SHUFFLED_CLOCK: Final = "looks like the clock of shuffled rows"
+REASONS: Final = (CLOCK, SHUFFLED_CLOCK, ID, OWNER, COPY, CONSTANT)
 _COPY_SHARE: Final = 0.98  # A copy of the class may have a few slips.
 _CODE_MAX: Final = 255
 _SHARED_MAX: Final = 16
@@ -106,17 +108,19 @@ def why_no_features(columns: Sequence[Series], y: NDArray[np.uint8] | None) -> d
 
 
 def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None) -> str | None:
-    is_whole = bool((column.values == np.floor(column.values)).all())
+    is_whole = column.is_whole()
     if is_whole and (kind := kind_of_id(column.name, is_recording=False)):
         return kind
     if column.is_clock():
         return CLOCK
     if column.is_shuffled_clock():
-        return "looks like the clock of shuffled rows"
+        return SHUFFLED_CLOCK
     if is_whole and column.is_row_number(is_first):
         return ID
     if y is None:
         return None
+    if column.only_rises():
+        return CLOCK
     levels = class_levels(column.values, y)
     if levels == len(np.unique(y)):
         return COPY
@@ -148,7 +152,7 @@ def class_levels(values: NDArray[np.float32], y: NDArray[np.uint8]) -> int:
 def may_have_labels(raw: Raw) -> bool:
     """Tell whether a column that was read as a feature, or left out as text, may hold the classes."""
     texts = [name for name, why in raw.left if why == WORDS and not headers.REMARK_NAME.fullmatch(name)]
-    if (texts and not any(raw.directions)) or any(map(headers.CLASS_NAME.fullmatch, [*texts, *map(bare, raw.columns)])):
+    if (texts and raw.moments is None) or any(map(headers.CLASS_NAME.fullmatch, [*texts, *map(bare, raw.columns)])):
         return True
     return any(_looks_like_classes(column, raw.file_numbers) for column in raw.x.T)
 

@@ -8,7 +8,6 @@ from gossamer.fleet._new.tables.finding import EXPORTS, find_files, find_tables,
 from gossamer.fleet._new.tables.labels import LabelChoice, LabelKindError, UnnamedLabelError
 from gossamer.fleet._new.tables.reading import read_tables
 from gossamer.fleet._new.tables.samples import listed
-from gossamer.fleet._new.tables.specimens import specimen_warnings
 from gossamer.fleet._new.tables.writing import (
     DATA,
     TEST_FILE,
@@ -37,7 +36,6 @@ __all__ = [
     "labels_beside",
     "listed",
     "read_tables",
-    "specimen_warnings",
     "thinned",
     "write_keep",
     "write_min_accuracy",

@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 from gossamer.errors import RunError
 from gossamer.fleet._image.trained_on import fair_shares
 from gossamer.fleet._new.tables.samples import Samples
-from gossamer.fleet._new.tables.specimens import hold_out_specimens
 from gossamer.models.files import Order, choose_tests, places_of
 
 _Places = NDArray[np.intp]
@@ -71,20 +70,17 @@ class BoardTables:
 
 def deal(samples: Samples) -> BoardTables:
     """Give each file's rows to one board, or deal a single file to several. Raises RunError."""
-    is_test, which = samples.is_test, "those that the files set aside"
-    if not is_test.any() and samples.specimen_column:
-        is_test, which = hold_out_specimens(samples)
-    elif not is_test.any():
-        order = Order.TIME if samples.is_log else Order.NONE
-        is_test, which = choose_tests(samples.y, samples.groups, order, is_reversed=samples.is_reversed)
-        which += ", as the rows look like a log" * samples.is_log
+    is_test, which = samples.is_test, samples.test_rows
+    if not is_test.any():
+        is_test, which = choose_tests(samples.y, samples.groups, Order.NONE)
     told = f"The test rows are {which}."
     if not is_test.any():
         fix = (
             f"give {'it' if samples.target else 'each class'} {_TEST_SHARE} rows or more, or add a file named test.csv"
         )
         raise RunError("has too few rows to test on", samples.source, fix)
-    boards = [np.flatnonzero(~is_test & (samples.groups == group)) for group in np.unique(samples.groups[~is_test])]
+    is_taught = ~is_test if samples.is_overlapping is None else ~is_test & ~samples.is_overlapping
+    boards = [np.flatnonzero(is_taught & (samples.groups == group)) for group in np.unique(samples.groups[is_taught])]
     if len(boards) == 1:
         by_class = boards[0][np.argsort(samples.y[boards[0]], kind="stable")]
         boards = [np.sort(by_class[board::_BOARDS]) for board in range(min(_BOARDS, len(by_class)))]

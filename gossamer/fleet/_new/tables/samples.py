@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from itertools import accumulate
 from typing import Final
 
@@ -24,14 +24,12 @@ class Samples:
     features: tuple[str, ...]
     classes: tuple[str, ...]
     source: str  # It names the groups, as in "a.csv, b.csv".
-    is_log: bool = False
+    test_rows: str = ""  # Which rows `is_test` marks, in words.
     notes: tuple[str, ...] = ()
     class_copies: tuple[str, ...] = ()  # These columns were left out, but may be sensors without noise.
-    is_reversed: bool = False  # The newest row is the first.
+    is_overlapping: NDArray[np.bool_] | None = None  # These windows share readings with test rows.
     target: str = ""  # The column of a numeric target. It is then the only class, and `targets` has its values.
     targets: NDArray[np.float32] | None = None
-    specimen_column: str = ""  # The user has said that this column names what was measured.
-    specimens: Mapping[str, NDArray[np.int64]] = field(default_factory=dict)  # By each column that may name them.
     clocks: tuple[str, ...] = ()  # These columns were left out as times or counters.
 
 

@@ -1,0 +1,78 @@
+"""Find the order of time in a table, and hold out its end."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.models._dataset import Mask, Split
+from gossamer.models.files._features import series_of
+from gossamer.models.files._meaning.clocks import Series
+from gossamer.models.files._raw import Raw
+from gossamer.models.files._test_rows import Order, choose_tests
+
+_ROWS_COMPARED: Final = 32
+_CHANGES_MIN: Final = 8
+_TOLERANCE: Final = 1e-5  # Of the largest value.
+
+
+@dataclass(frozen=True, eq=False)
+class Log:
+    """Rows in the order of time.
+
+    `sources` numbers the file or group of each row, and `whose` names these if there are several. `times` rise with
+    the rows' time, if a clock tells it. `span` consecutive rows share a reading.
+    """
+
+    labels: NDArray[Any]
+    sources: NDArray[np.int64]
+    whose: str
+    times: NDArray[np.float64] | None
+    span: int
+    name = "by time"
+
+    @property
+    def is_timed(self) -> bool:
+        """Tell whether a clock or overlapping windows prove the order of time."""
+        return self.times is not None or self.span > 1
+
+    def hold_out(self, among: Mask, fraction: float, seed: int) -> Split:
+        """Hold out the end of each source. The windows that overlap it are in neither part."""
+        rows = np.flatnonzero(among)
+        if self.times is not None:  # A row without a time counts as the oldest, so it is never tested.
+            rows = rows[np.argsort(np.nan_to_num(self.times[rows], nan=-np.inf), kind="stable")]
+        is_end, which = choose_tests(self.labels[rows], self.sources[rows], Order.TIME, fraction)
+        held = np.zeros_like(among)
+        held[rows[is_end]] = True
+        is_near = np.convolve(held, np.ones(2 * self.span - 1))[self.span - 1 :][: len(held)] > 0
+        which = which if self.times is None else which.replace("last", "newest")
+        why = ", and no window that overlaps them is trained on" if self.span > 1 else ""
+        return Split(held, among & ~is_near, f"{which}{self.whose}{why}")
+
+
+def find_times(raw: Raw, sources: NDArray[np.int64]) -> NDArray[np.float64] | None:
+    """Return numbers that rise with each row's time, if the table has a clock, whether or not that is a feature."""
+    if raw.moments is not None:
+        return raw.moments
+    unused = [Series(name, values, sources) for name, values in raw.aside.items() if values.dtype.kind == "f"]
+    return next((times for one in (*unused, *series_of(raw, sources)) if (times := one.times()) is not None), None)
+
+
+def window_span(x: NDArray[Any]) -> int:
+    """Return how many consecutive rows [n, d] share a reading, if most of the first ones are shifted copies."""
+    x = x[:_ROWS_COMPARED].astype(np.float64)
+    width = x.shape[1]
+    tolerance = _TOLERANCE * np.abs(x).max()
+    changes = np.abs(np.diff(x[1:], axis=1)) > tolerance  # A constant background matches at any shift.
+    # The last reading of a row comes again in the next one, which rules out most shifts at once.
+    repeats = np.count_nonzero(np.abs(x[1:, ::-1] - x[:-1, -1:]) <= tolerance, axis=0)
+    for shift in range(1, width - _CHANGES_MIN):
+        if 2 * repeats[shift] >= len(x):
+            is_copy = (np.abs(x[:-1, shift:] - x[1:, :-shift]) <= tolerance).all(axis=1)
+            if 2 * np.count_nonzero(is_copy & (changes[:, :-shift].sum(axis=1) >= _CHANGES_MIN)) >= len(x):
+                return math.ceil(width / shift)
+    return 1

@@ -1,0 +1,180 @@
+"""Test on persons or specimens that were not trained on, and find out whether their repetition flatters a score."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.models import partition
+from gossamer.models._dataset import Mask, Split
+from gossamer.models.files._test_rows import places_of
+
+_Places = NDArray[np.intp]
+_Floats = NDArray[np.float64]
+
+_FOLDS: Final = 5
+_SPECIMENS_MIN: Final = 8  # Fewer values of a column without a telling name are rather settings or sites.
+_TREES: Final = 20
+_PER_CLASS_MIN: Final = 3  # A class of fewer specimens may vanish with a fold.
+_SEEN_MIN: Final = 0.1  # Below this share of test rows from trained specimens, the score can hardly gain.
+_COMPARED_MAX: Final = 200  # The reference models see so many specimens, and `_ROWS_MAX` rows on each side.
+_ROWS_MAX: Final = 1500
+_NEAREST_MIN: Final = 0.25
+_PURE_SHARE: Final = 0.95
+_ERROR_RATIO: Final = 1.2
+_ERROR_RISE: Final = 0.1  # In standard deviations of the target.
+_ACCURACY_DROP: Final = 0.03
+_STANDARD_ERRORS: Final = 2
+
+
+@dataclass(frozen=True, eq=False)
+class Specimens:
+    """A way to tell which rows are of the same person or specimen.
+
+    `ids` numbers the specimens from 0, and `values` has each row's class or first target. `noun` names them in the
+    plural, and `is_named` says that the user or the column's name calls them persons or specimens.
+    """
+
+    noun: str
+    ids: NDArray[np.int64]
+    values: NDArray[Any]
+    has_classes: bool
+    is_named: bool = False
+    name = "by specimen"
+
+    def hold_out(self, among: Mask, fraction: float, seed: int) -> Split:
+        """Hold out all rows of a fraction of the specimens, spread over the classes or the target's range.
+
+        No class loses its last specimen, so nothing may be held out.
+        """
+        specimens = self._sorted(partition.in_random_order(seed, np.flatnonzero(among)))
+        classes = self.values.astype(np.intp) if self.has_classes else np.zeros(len(among), np.intp)
+        left = np.bincount(classes[among])
+        held = np.zeros_like(among)
+        tested = np.zeros(len(left), np.bool_)
+
+        def take(rows: _Places) -> None:
+            rest = left - np.bincount(classes[rows], minlength=len(left))
+            if rest[classes[rows]].all():
+                held[rows] = True
+                tested[classes[rows]] = True
+                left[:] = rest
+
+        # A model cannot know what lies beyond the target's range, so its ends are trained on.
+        inner = specimens[1:-1] if not self.has_classes and len(specimens) > 2 else specimens
+        count = min(len(inner), max(1, round(fraction * len(specimens))))
+        lots = partition.in_random_order(seed, np.arange(len(inner)))
+        for stratum in np.array_split(np.arange(len(inner)), count):
+            take(inner[stratum[lots[stratum].argmin()]])
+        for rows in inner:
+            if not tested[classes[rows]].all():
+                take(rows)
+        taken = len(np.unique(self.ids[held]))
+        return Split(held, among & ~held, f"all rows of {taken:,} of the {len(specimens):,} {self.noun}")
+
+    def _sorted(self, rows: _Places) -> list[_Places]:
+        """Return these rows by specimen, in the order of their mean value. Ties keep the order of their first rows."""
+        specimens = sorted(places_of(self.ids[rows]), key=lambda own: (float(self.values[rows[own]].mean()), own[0]))
+        return [rows[own] for own in specimens]
+
+    def flatter(self, x: NDArray[Any], is_test: Mask) -> bool:
+        """Tell whether a model of features [n, d] does clearly better on these tests for knowing their specimens."""
+        is_trained = np.bincount(self.ids[~is_test], minlength=self.ids.max() + 1) > 0
+        seen_share = float(is_trained[self.ids[is_test]].mean())
+        if seen_share < _SEEN_MIN:
+            return False
+        if self.is_named and self._tell_class():
+            return True
+        is_compared = np.isin(self.ids, _thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
+        trained, tests = (_thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
+        folds = self._folds(trained)
+        tests = tests[folds[tests] >= 0]
+        if len(np.unique(self.ids[tests])) < (_PER_CLASS_MIN if self.is_named else _SPECIMENS_MIN):
+            return False
+        if not (self.is_named or self._are_nearest(x, trained, tests)):
+            return False
+        known, new = self._losses(x, trained, tests, folds)
+        rises = np.array([np.mean(new[rows] - known[rows]) for rows in places_of(self.ids[tests])])
+        if not self.is_named and rises.mean() <= _STANDARD_ERRORS * rises.std(ddof=1) / np.sqrt(len(rises)):
+            return False
+        fresh = new.mean()
+        shown = fresh + seen_share * (known.mean() - fresh)
+        if self.has_classes:
+            return bool(fresh - shown > _ACCURACY_DROP)
+        return bool(np.sqrt(fresh) > max(_ERROR_RATIO * np.sqrt(shown), np.sqrt(shown) + _ERROR_RISE))
+
+    def _tell_class(self) -> bool:
+        """Tell whether nearly every specimen has only one class, and some class has several specimens."""
+        if not self.has_classes:
+            return False
+        pairs = np.unique(self.ids * (int(self.values.max()) + 1) + self.values)
+        count = self.ids.max() + 1
+        return bool(count >= _PURE_SHARE * len(pairs) and count > len(np.unique(self.values)))
+
+    def _are_nearest(self, x: NDArray[Any], trained: _Places, tests: _Places) -> bool:
+        """Tell whether the nearest training row of a test row is often of its specimen. This spares the models."""
+        known, asked = x[trained].astype(np.float64), x[tests].astype(np.float64)
+        mean, spread = known.mean(axis=0), np.where(np.ptp(known, axis=0) > 0, known.std(axis=0), 1)
+        known, asked = (known - mean) / spread, (asked - mean) / spread
+        nearest = (np.square(known).sum(axis=1) - 2 * asked @ known.T).argmin(axis=1)
+        return bool(np.mean(self.ids[trained[nearest]] == self.ids[tests]) >= _NEAREST_MIN)
+
+    def _folds(self, trained: _Places) -> NDArray[np.int64]:
+        """Return the fold of each row's specimen, or -1 if every model needs it.
+
+        Those are the few specimens of a rare class, and the ends of a target's range.
+        """
+        specimens = self._sorted(trained)
+        if self.has_classes:
+            per_class = np.bincount(np.concatenate([np.unique(self.values[rows]) for rows in specimens]))
+            specimens = [rows for rows in specimens if per_class[self.values[rows]].min() >= _PER_CLASS_MIN]
+        else:
+            specimens = specimens[1:-1]
+        folds: NDArray[np.int64] = np.full(self.ids.max() + 1, -1)
+        folds[[self.ids[rows[0]] for rows in specimens]] = np.arange(len(specimens)) % _FOLDS
+        return folds[self.ids]
+
+    def _losses(
+        self, x: NDArray[Any], trained: _Places, tests: _Places, folds: NDArray[np.int64]
+    ) -> tuple[_Floats, _Floats]:
+        """Return the loss of each test row when its specimen is trained on, and when it is not.
+
+        Every model lacks one fold, so both come from as many rows. Each is that of a forest or of a linear model,
+        whichever is better. A loss is a miss, or a squared error in variances of the target.
+        """
+        from sklearn.ensemble import ExtraTreesClassifier, ExtraTreesRegressor  # These imports take a second.
+        from sklearn.linear_model import Ridge, RidgeClassifier
+        from sklearn.pipeline import make_pipeline
+        from sklearn.preprocessing import StandardScaler
+
+        values = self.values
+        if not self.has_classes:
+            values = (values - values.mean()) / (values.std() or 1)
+
+        def losses(model: Any, rows: _Places) -> _Floats:
+            model = make_pipeline(StandardScaler(), model).fit(x[rows].astype(np.float64), values[rows])
+            answers = model.predict(x[tests].astype(np.float64))
+            found = answers != values[tests] if self.has_classes else np.square(answers - values[tests])
+            return np.asarray(found, np.float64)
+
+        forest, line = (ExtraTreesClassifier, RidgeClassifier) if self.has_classes else (ExtraTreesRegressor, Ridge)
+        models = forest(_TREES, max_features=min(x.shape[1], _TREES), random_state=0), line()
+        count = int(folds.max()) + 1
+        found = np.array([[losses(one, trained[folds[trained] != fold]) for fold in range(count)] for one in models])
+        of_own_fold = found[:, folds[tests], np.arange(len(tests))]
+        known, new = (min(both, key=np.mean) for both in ((found.sum(axis=1) - of_own_fold) / (count - 1), of_own_fold))
+        return known, new
+
+
+def numbered(values: NDArray[Any]) -> NDArray[np.int64]:
+    """Number the values of a column of `Raw.aside` as they first occur. Each missing one gets a number of its own."""
+    is_missing = np.isnan(values) if values.dtype.kind == "f" else values == 0
+    _, first, places = np.unique(values, return_index=True, return_inverse=True)
+    return np.unique(np.where(is_missing, np.arange(len(values)), first[places]), return_inverse=True)[1]
+
+
+def _thinned(values: NDArray[Any], most: int) -> NDArray[Any]:
+    return values if len(values) <= most else values[np.arange(most) * len(values) // most]
