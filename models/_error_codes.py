@@ -27,7 +27,7 @@ _SURPRISE: Final = 10  # The tail leaves such a gap with a probability of exp(-1
 _TYPICAL_GAP_STEPS: Final = 4  # These three apply to a value that looks like a code.
 _TYPICAL_SURPRISE: Final = 5
 _TYPICAL_SPANS_ENOUGH: Final = 50  # So wide a gap needs no estimate of the tail.
-_NEGATIVE_GAP_STEPS: Final = 2  # This is enough if no reading is negative, since no sensor saturates there.
+_LEAST_GAP_STEPS: Final = 2
 _REPEATS_MIN: Final = 3
 _NINES: Final = re.compile(r"-?9{3,}(\.9+)?|-?99\.9+|-99")
 _TYPICAL: Final = frozenset({-127, -200, -32768, 32767, 65535})
@@ -41,7 +41,9 @@ def error_codes(column: NDArray[Any]) -> F64:
     """Return the values of a column [n] of finite numbers that are error codes, in ascending order."""
     distinct, counts = np.unique(column, return_counts=True)
     values = distinct.astype(np.float64)
-    choices = sorted(product(_before_gaps(values), _before_gaps(values[::-1])), key=sum, reverse=True)
+    negatives = int(np.searchsorted(values, 0))
+    lows = sorted({*_before_gaps(values), negatives if negatives <= _CODES_MAX else 0})
+    choices = sorted(product(lows, _before_gaps(values[::-1])), key=sum, reverse=True)
     for low, high in choices[:-1]:  # The last choice has no codes.
         end = len(values) - high
         if end - low < 2:  # Beside a single other value, it is the state of a switch.
@@ -95,7 +97,7 @@ def _before_gaps(values: F64) -> list[int]:
     steps = np.abs(np.diff(values[:_TAIL_ROWS_MIN])).tolist()
     inner = steps[:-_CODES_MAX]  # The last steps may lead to the codes at the other end.
     numbers = range(1, min(_CODES_MAX + 1, len(steps)))
-    return [0, *(at for at in numbers if steps[at - 1] > _NEGATIVE_GAP_STEPS * max([steps[at], *inner[at:]]))]
+    return [0, *(at for at in numbers if steps[at - 1] > _LEAST_GAP_STEPS * max([steps[at], *inner[at:]]))]
 
 
 def _are_codes(far: F64, far_counts: _Counts, readings: F64, counts: _Counts) -> bool:
@@ -114,14 +116,16 @@ def _are_codes(far: F64, far_counts: _Counts, readings: F64, counts: _Counts) ->
         return False
     if far[0] < least:  # Mirror the column, so that its tail is at the upper end.
         readings, counts = -readings[::-1], counts[::-1]
-    step = np.diff(readings[-_TAIL_ROWS_MIN:]).max()
+    steps = np.diff(readings[-_TAIL_ROWS_MIN:])
     tail = _tail(readings, counts)
     surprise = _surprise(tail, gap, far_rows)
     if is_typical[0]:
-        narrowest = _NEGATIVE_GAP_STEPS * step if far[0] < 0 <= least else max(_TYPICAL_GAP_STEPS * step, np.ptp(tail))
+        narrowest = max(_TYPICAL_GAP_STEPS * steps.max(), np.ptp(tail))
+        if far[0] < 0 <= least:  # No sensor saturates there, and a zero may lie far below the other readings.
+            narrowest = _LEAST_GAP_STEPS * np.median(steps)
         return bool((gap > narrowest and surprise > _TYPICAL_SURPRISE) or gap > _TYPICAL_SPANS_ENOUGH * span)
     is_sparse = rows - counts.max() < min(_TAIL_ROWS_MIN, rows // 4)  # Too few rows show how far readings reach.
-    return bool(not is_sparse and gap > _GAP_STEPS * step and surprise > _SURPRISE)
+    return bool(not is_sparse and gap > _GAP_STEPS * steps.max() and surprise > _SURPRISE)
 
 
 def _tail(readings: F64, counts: _Counts) -> F64:
@@ -136,7 +140,7 @@ def _tail(readings: F64, counts: _Counts) -> F64:
 def _surprise(tail: F64, gap: float, rows_beyond: int) -> float:
     """Return -log of the probability that a power law through the tail leaves this gap before so many rows.
 
-    Source: Hill, "A Simple General Approach to Inference About the Tail of a Distribution", Ann. Statist. 3, 1975.
+    The exponent is Hill's estimate, and the probability allows for its error in a short tail.
     """
     if not (heaviness := np.log(tail / tail[0]).sum()):
         return np.inf

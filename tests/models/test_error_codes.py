@@ -65,6 +65,7 @@ def test_a_typical_code_is_found_beside_a_long_tail(code, offset):
 
 def test_a_typical_code_is_found_among_few_readings():
     assert error_codes(coded(RAIN)).tolist() == [-999]
+    assert error_codes(coded(SWITCH * (CELSIUS + 200), -200)).tolist() == [-200]
     assert error_codes(coded(CELSIUS, -200, ROW > 99)).tolist() == [-200]
     assert error_codes(np.array([0] * 50 + [0.1, 0.4, 2, 9, 65535])).tolist() == [65535]
 
@@ -74,6 +75,8 @@ SOUND = {
     "saturated at nines": (4 * LEVEL).clip(0, 999.9),
     "saturated in a heavy tail": RANDOM.lognormal(7, 2, 1000).round().clip(0, 65535),
     "saturated below zero": RANDOM.poisson(2, 1000) - 1,
+    "saturated far out": np.concatenate([LEVEL, [4000, 5000, 6000, 9999]]),
+    "set points": 200 * GEAR - 400,
     "off": coded(CELSIUS + 200, 0),
     "mostly off": coded(SWITCH / 10, 229 + GEAR // 2),
     "switch": coded(np.zeros(1000), 9999),
@@ -177,6 +180,7 @@ def test_a_code_in_a_target_is_refused_by_name(tmp_path):
 def test_a_code_is_named_with_its_file(tmp_path):
     failures = ROW < 0, np.isin(ROW, [3, 8]), ROW < 4
     paths = [write(tmp_path / f"{at}.csv", cheap=ROOM, dust=coded(ROOM, rows=rows)) for at, rows in enumerate(failures)]
+    paths.append(write(tmp_path / "3.csv", cheap=ROOM, dust=coded(ROOM, 9999)))
     (problem,) = files.read(DataSection(file=tuple(paths), label="dust"), task=files.ONE_NUMBER)[1]
     assert mentions(str(problem), "1.csv", "lines 5, 10;", "4 more")
 
