@@ -264,7 +264,9 @@ def _is_header(names: Sequence[str], body: Sequence[Sequence[str]], wanted: froz
     if not any(numbers):
         return True  # words above words: nothing speaks against it
     counted = [int(name) for name in names if name.isdecimal()]
-    if len(counted) > 1 and all(after == before + 1 for before, after in pairwise(counted)):
+    if len(counted) == sum(map(is_number, names)) > 1 and all(
+        after == before + 1 for before, after in pairwise(counted)
+    ):
         return True  # columns that someone's program numbered
     words = [place for place, column in enumerate(numbers) if not column]
     again = any(names[place] == row[place].strip() for row in body for place in words if len(row) > place)

@@ -234,3 +234,9 @@ def test_measured_values_as_labels_are_one_problem(tmp_path):
 def test_details_and_group_names_above_the_names_are_passed_over(tmp_path):
     dataset, found = load(tmp_path, "Exported,today,,\nsize,,money,\n" + CLEAN)
     assert not found and dataset.x.shape == (6, 3)
+
+
+def test_a_first_row_with_a_0_and_a_1_among_fractions_is_a_sample(tmp_path):
+    rows = [f"0.{row + 63},{row % 2},{1 + row % 5},24.{row}0,{row % 3}.0" for row in range(30)]
+    dataset, found = load(tmp_path, "\n".join(rows), label="5")
+    assert not found and len(dataset.x) == 30
