@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,8 +12,7 @@ from gossamer.models.files._findings import Findings, LeftOut
 from gossamer.models.files._meaning import headers, roles
 from gossamer.models.files._meaning.clocks import Series, counts_rows
 from gossamer.models.files._raw import Raw, bare
-
-_ARRAY_COLUMNS_MAX: Final = 64  # A wider array holds a picture or a signal.
+from gossamer.models.files._test_rows import TABLE_WIDTH_MAX
 
 
 def series_of(raw: Raw, groups: NDArray[np.int64] | None = None) -> list[Series]:
@@ -22,7 +20,7 @@ def series_of(raw: Raw, groups: NDArray[np.int64] | None = None) -> list[Series]
 
     `groups` are those of `Series`, and by default the files.
     """
-    if raw.nested or (raw.axes and (len(raw.axes) > 1 or raw.x.shape[1] > _ARRAY_COLUMNS_MAX) and not raw.names):
+    if raw.nested or (raw.axes and (len(raw.axes) > 1 or raw.x.shape[1] > TABLE_WIDTH_MAX) and not raw.names):
         return []
     groups = raw.file_numbers if groups is None else groups
     names = raw.names or [roles.feature_name(bare(name)) for name in raw.columns]

@@ -20,10 +20,9 @@ from gossamer.models.files._logs import Log, find_times, window_span
 from gossamer.models.files._meaning import headers, roles
 from gossamer.models.files._raw import Raw, find_column
 from gossamer.models.files._specimens import Specimens, numbered
-from gossamer.models.files._test_rows import has_alike_neighbours
+from gossamer.models.files._test_rows import TABLE_WIDTH_MAX, has_alike_neighbours
 
 _SUSPECTS_MAX: Final = 3  # So many columns of each kind are tried, apart from those with a telling name.
-_NUMBERED_WIDTH_MAX: Final = 64  # In a wider table, no feature is taken for the number of a specimen.
 _PROBED: Final = 0.2
 
 
@@ -209,7 +208,7 @@ def _suspects(rows: Rows, purpose: Purpose, is_timed: bool) -> Iterator[tuple[Sp
 
 def _numbering_features(rows: Rows, labels: NDArray[np.int64]) -> Iterator[tuple[Specimens, int]]:
     """Yield the features of whole numbers of which each value has only one of the numbered labels."""
-    columns = series_of(rows.raw) if 1 < rows.raw.x.shape[1] <= _NUMBERED_WIDTH_MAX else []
+    columns = series_of(rows.raw) if 1 < rows.raw.x.shape[1] <= TABLE_WIDTH_MAX else []
     for place, column in enumerate(columns):
         if column.is_whole():
             ids = np.unique(column.values, return_inverse=True)[1]

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gossamer.models import partition
 from gossamer.models._dataset import Mask, Split
-from gossamer.models.files._test_rows import places_of
+from gossamer.models.files._test_rows import comparable, places_of
 
 _Places = NDArray[np.intp]
 _Floats = NDArray[np.float64]
@@ -94,9 +94,10 @@ class Specimens:
         tests = tests[folds[tests] >= 0]
         if len(np.unique(self.ids[tests])) < (_PER_CLASS_MIN if self.is_named else _SPECIMENS_MIN):
             return False
-        if not (self.is_named or self._are_nearest(x, trained, tests)):
-            return False
-        known, new = self._losses(x, trained, tests, folds)
+        inputs = np.split(comparable(x[np.concatenate([trained, tests])]), [len(trained)])
+        if not (self.is_named or np.mean(self.ids[trained[_nearest(*inputs)]] == self.ids[tests]) >= _NEAREST_MIN):
+            return False  # This spares most tables the models.
+        known, new = self._losses(inputs, trained, tests, folds)
         rises = np.array([np.mean(new[rows] - known[rows]) for rows in places_of(self.ids[tests])])
         if not self.is_named and rises.mean() <= _STANDARD_ERRORS * rises.std(ddof=1) / np.sqrt(len(rises)):
             return False
@@ -114,14 +115,6 @@ class Specimens:
         count = self.ids.max() + 1
         return bool(count >= _PURE_SHARE * len(pairs) and count > len(np.unique(self.values)))
 
-    def _are_nearest(self, x: NDArray[Any], trained: _Places, tests: _Places) -> bool:
-        """Tell whether the nearest training row of a test row is often of its specimen. This spares the models."""
-        known, asked = x[trained].astype(np.float64), x[tests].astype(np.float64)
-        mean, spread = known.mean(axis=0), np.where(np.ptp(known, axis=0) > 0, known.std(axis=0), 1)
-        known, asked = (known - mean) / spread, (asked - mean) / spread
-        nearest = (np.square(known).sum(axis=1) - 2 * asked @ known.T).argmin(axis=1)
-        return bool(np.mean(self.ids[trained[nearest]] == self.ids[tests]) >= _NEAREST_MIN)
-
     def _folds(self, trained: _Places) -> NDArray[np.int64]:
         """Return the fold of each row's specimen, or -1 if every model needs it.
 
@@ -138,32 +131,30 @@ class Specimens:
         return folds[self.ids]
 
     def _losses(
-        self, x: NDArray[Any], trained: _Places, tests: _Places, folds: NDArray[np.int64]
+        self, inputs: list[_Floats], trained: _Places, tests: _Places, folds: NDArray[np.int64]
     ) -> tuple[_Floats, _Floats]:
         """Return the loss of each test row when its specimen is trained on, and when it is not.
 
+        `inputs` are the features of the rows `trained` and `tests`.
         Every model lacks one fold, so both come from as many rows. Each is that of a forest or of a linear model,
         whichever is better. A loss is a miss, or a squared error in variances of the target.
         """
         from sklearn.ensemble import ExtraTreesClassifier, ExtraTreesRegressor  # These imports take a second.
         from sklearn.linear_model import Ridge, RidgeClassifier
-        from sklearn.pipeline import make_pipeline
-        from sklearn.preprocessing import StandardScaler
 
         values = self.values
         if not self.has_classes:
             values = (values - values.mean()) / (values.std() or 1)
 
-        def losses(model: Any, rows: _Places) -> _Floats:
-            model = make_pipeline(StandardScaler(), model).fit(x[rows].astype(np.float64), values[rows])
-            answers = model.predict(x[tests].astype(np.float64))
+        def losses(model: Any, is_used: Mask) -> _Floats:
+            answers = model.fit(inputs[0][is_used], values[trained[is_used]]).predict(inputs[1])
             found = answers != values[tests] if self.has_classes else np.square(answers - values[tests])
             return np.asarray(found, np.float64)
 
         forest, line = (ExtraTreesClassifier, RidgeClassifier) if self.has_classes else (ExtraTreesRegressor, Ridge)
-        models = forest(_TREES, max_features=min(x.shape[1], _TREES), random_state=0), line()
+        models = forest(_TREES, max_features=min(inputs[0].shape[1], _TREES), random_state=0), line()
         count = int(folds.max()) + 1
-        found = np.array([[losses(one, trained[folds[trained] != fold]) for fold in range(count)] for one in models])
+        found = np.array([[losses(one, folds[trained] != fold) for fold in range(count)] for one in models])
         of_own_fold = found[:, folds[tests], np.arange(len(tests))]
         known, new = (min(both, key=np.mean) for both in ((found.sum(axis=1) - of_own_fold) / (count - 1), of_own_fold))
         return known, new
@@ -174,6 +165,11 @@ def numbered(values: NDArray[Any]) -> NDArray[np.int64]:
     is_missing = np.isnan(values) if values.dtype.kind == "f" else values == 0
     _, first, places = np.unique(values, return_index=True, return_inverse=True)
     return np.unique(np.where(is_missing, np.arange(len(values)), first[places]), return_inverse=True)[1]
+
+
+def _nearest(known: _Floats, asked: _Floats) -> _Places:
+    """Return the place of the nearest known row for each one that is asked."""
+    return np.asarray((np.square(known).sum(axis=1) - 2 * asked @ known.T).argmin(axis=1))
 
 
 def _thinned(values: NDArray[Any], most: int) -> NDArray[Any]:

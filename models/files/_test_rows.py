@@ -10,9 +10,13 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.models._error_codes import clip_codes
+
+TABLE_WIDTH_MAX: Final = 64  # Wider rows rather hold a picture or a signal than the readings of single sensors.
 _ROWS_MIN: Final = 50
 _PAIRS_MAX: Final = 2000
 _ALIKE: Final = 0.25  # Neighbours are alike if their squared distance is below this fraction of the usual one.
+_STEP_MAX: Final = 2  # A spike counts no more than the usual squared distance in a standardized column.
 _FAIR: Final = 0.25  # The end of a log may hold this much more or less of a class than its share, and one row.
 
 
@@ -22,6 +26,12 @@ class Order(Enum):
     TIME = auto()
     UNKNOWN = auto()
     NONE = auto()  # They are independent, but may be sorted by a feature.
+
+
+def comparable(x: NDArray[Any]) -> NDArray[np.float64]:
+    """Standardize a few rows [n, d] for measuring distances, which a table's error codes must not dominate."""
+    values = clip_codes(x) if x.shape[1] <= TABLE_WIDTH_MAX else x.astype(np.float64)
+    return np.asarray((values - values.mean(axis=0)) / np.where(np.ptp(values, axis=0) > 0, values.std(axis=0), 1))
 
 
 def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
@@ -37,12 +47,10 @@ def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
     others = np.concatenate(
         [np.roll(own, len(own) // 3) for own in np.split(rows, np.flatnonzero(np.diff(kinds[rows])) + 1)]
     )
-    values = x[rows].astype(np.float64)
-    spread = values.std(axis=0)
-    spread[spread == 0] = 1
-    near, far = (np.square((x[at] - values) / spread) for at in (rows + 1, others))
+    values, *compared = np.split(comparable(x[np.concatenate([rows, rows + 1, others])]), 3)
+    near, far = (np.square(own - values) for own in compared)
     # Noisy sensors hide the slow ones in a row's distance. One slow column is no sign, as a table may be sorted by it.
-    slow = np.count_nonzero(near.mean(axis=0) < _ALIKE * far.mean(axis=0))
+    slow = np.count_nonzero(near.clip(max=_STEP_MAX).mean(axis=0) < _ALIKE * far.clip(max=_STEP_MAX).mean(axis=0))
     return bool(np.median(near.sum(axis=1)) < _ALIKE * np.median(far.sum(axis=1)) or slow >= max(2, x.shape[1] / 4))
 
 

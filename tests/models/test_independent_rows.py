@@ -231,6 +231,22 @@ def test_alike_neighbours_are_refused_until_the_option_is_written(command, optio
     assert command(x, hold_out="last").tested == set(range(320, 400))
 
 
+def test_error_codes_hide_neither_a_log_nor_its_specimens():
+    is_code = (RANDOM.random(400) < 0.03)[:, None]
+    write("t.csv", "a,b,c,d,e,label", np.where(is_code, -9999, DRIFT[:, :2]), NOISE, ROW // 20 % 2)
+    with pytest.raises(GossamerError, match="neighbouring rows"):
+        job(width=5)
+    write(
+        "t.csv",
+        "a,b,c,d,e,who,label",
+        np.where(is_code, -9999, TRAITS),
+        (NOISE[SHUFFLED, :2] > 2).astype(int),
+        NAMES,
+        PERSON % 2,
+    )
+    assert "specimens in who" in job(width=5).test_rows
+
+
 def test_windows_that_overlap_the_test_rows_are_not_trained_on():
     x = RANDOM.normal(size=1700).round(5)[4 * ROW[:, None] + np.arange(16)]
     write("t.csv", ",".join(f"x{at}" for at in range(16)) + ",label", x, ROW % 2)
