@@ -86,20 +86,20 @@ class Specimens:
         seen_share = float(is_trained[self.ids[is_test]].mean())
         if seen_share < _SEEN_MIN:
             return False
-        if self.is_named and self._tell_class():
-            return True
         is_compared = np.isin(self.ids, _thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
         trained, tests = (_thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
         folds = self._folds(trained)
         tests = tests[folds[tests] >= 0]
         if len(np.unique(self.ids[tests])) < (_PER_CLASS_MIN if self.is_named else _SPECIMENS_MIN):
-            return False
+            return self.is_named and self._tell_class()  # Nothing can show that a model learns more than who is who.
         inputs = np.split(comparable(x[np.concatenate([trained, tests])]), [len(trained)])
         if not (self.is_named or np.mean(self.ids[trained[_nearest(*inputs)]] == self.ids[tests]) >= _NEAREST_MIN):
             return False  # This spares most tables the models.
         known, new = self._losses(inputs, trained, tests, folds)
-        rises = np.array([np.mean(new[rows] - known[rows]) for rows in places_of(self.ids[tests])])
-        if not self.is_named and rises.mean() <= _STANDARD_ERRORS * rises.std(ddof=1) / np.sqrt(len(rises)):
+        rises = new - known
+        if not self.is_named:  # A few odd values must not make specimens of an arbitrary column.
+            rises = np.array([rises[rows].mean() for rows in places_of(self.ids[tests])])
+        if rises.mean() <= _STANDARD_ERRORS * rises.std(ddof=1) / np.sqrt(len(rises)):
             return False
         fresh = new.mean()
         shown = fresh + seen_share * (known.mean() - fresh)

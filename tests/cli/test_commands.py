@@ -58,6 +58,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         recorded_warnings=(),
         untranslated=(),
         notes=(),
+        test_rows="",
         task=experiment.network.objective,
         placements={},
         privacy=None,

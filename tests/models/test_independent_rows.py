@@ -166,6 +166,12 @@ def test_persons_with_several_classes_are_held_out_only_if_that_matters():
     assert by_run(x).which == "a random 20 %"
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_chance_does_not_make_persons_matter(seed):
+    write("t.csv", "a,b,c,user,label", NOISE, PERSON % 16, np.random.default_rng(seed).integers(2, size=400))
+    assert by_run(NOISE).which == "a random 20 %"
+
+
 def test_persons_in_blocks_explain_why_neighbours_are_alike():
     order = np.argsort(PERSON, kind="stable")
     write(
@@ -300,7 +306,7 @@ def test_arrays_and_data_frames_follow_the_same_rules():
 
     with pytest.raises(GossamerError, match="neighbouring rows"):
         run(DRIFT)
-    with pytest.raises(GossamerError, match=r"feature 3 looks like .* counter"):
+    with pytest.raises(GossamerError, match=r"feature 3 is a row counter"):
         run(np.column_stack([NOISE, ROW]), 4)
     frame = pandas.DataFrame(NOISE, columns=list("abc"))
     with pytest.raises(GossamerError, match="patient_id names a person"):

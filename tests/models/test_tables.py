@@ -174,7 +174,7 @@ def numbered(start=0, name="number", label=lambda n: n // 20):
 def test_a_column_that_counts_rows_is_left_out(tmp_path, start, name):
     dataset, found = load(tmp_path, numbered(start, name))
     assert not found and dataset.x.shape == (60, 1)
-    assert mentions(dataset.notes, f"{name} looks like", "counter", "left out", "data.features")
+    assert mentions(dataset.notes, f"{name} is a row counter", "left out", "data.features")
     dataset, found = load(tmp_path, numbered(start, name), features=(name, "a"))
     assert not found and dataset.x.shape == (60, 2)
     assert not dataset.notes

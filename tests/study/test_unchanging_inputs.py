@@ -204,6 +204,7 @@ def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(cap
 
 def test_trials_without_a_scaling_do_not_stand_for_those_with_one(monkeypatch):
     monkeypatch.setattr("gossamer._study._results.REVISION", 15)
+    monkeypatch.setattr("gossamer._study._results.corrections_since", lambda *_: [])
     Path("measure.py").write_text("def measure(view): pass")
     gs.study("s.toml", out="out", show=False)
     cache = Cache(Path("out/trials"))

@@ -13,18 +13,19 @@ from gossamer.errors import RunError
 from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import LeftOut
 from gossamer.models.files._meaning import headers
-from gossamer.models.files._meaning.clocks import ROWS_MIN, Series
+from gossamer.models.files._meaning.clocks import ROWS_MIN, Series, counts_rows
 from gossamer.models.files._meaning.evidence import are_rare
 from gossamer.models.files._numerals import MISSING, is_number
 from gossamer.models.files._raw import WORDS, Raw, bare, folded, meant
 
 CLOCK: Final = "looks like a clock or a counter"
+COUNTER: Final = "is a row counter"
 ID: Final = "looks like an ID"
 OWNER: Final = "names a person or a device"
 COPY: Final = "is a copy of the class"
 CONSTANT: Final = "is constant within each class"
 SHUFFLED_CLOCK: Final = "looks like the clock of shuffled rows"
-REASONS: Final = (CLOCK, SHUFFLED_CLOCK, ID, OWNER, COPY, CONSTANT)
+REASONS: Final = (CLOCK, SHUFFLED_CLOCK, COUNTER, ID, OWNER, COPY, CONSTANT)
 _COPY_SHARE: Final = 0.98  # A copy of the class may have a few slips.
 _CODE_MAX: Final = 255
 _SHARED_MAX: Final = 16
@@ -112,7 +113,7 @@ def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None)
     if is_whole and (kind := kind_of_id(column.name, is_recording=False)):
         return kind
     if column.is_clock():
-        return CLOCK
+        return COUNTER if counts_rows(column.values) and column.times() is None else CLOCK
     if column.is_shuffled_clock():
         return SHUFFLED_CLOCK
     if is_whole and column.is_row_number(is_first):
