@@ -4,33 +4,28 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Mapping, Sequence
-from itertools import compress
+from dataclasses import replace
 from typing import Any, Final
 
 import numpy as np
-from numpy.typing import NDArray
 
-from gossamer.models.files._dates import DateColumns, is_moment, time_direction
+from gossamer.models.files._date_columns import DateColumns
+from gossamer.models.files._dates import is_moment
 from gossamer.models.files._meaning import headers
 from gossamer.models.files._numerals import MISSING, Mark, number, numbers
-from gossamer.models.files._raw import NAMELESS
+from gossamer.models.files._raw import NAMELESS, Raw
 from gossamer.models.files._sheet import is_numeric
 
 _COLUMNS_MAX: Final = 8
 
 
 class Aside:
-    """Collect such columns in eight bytes per cell, which is less than their text takes."""
+    """Collect such columns in less memory than their cells take."""
 
-    def __init__(self, head: Mapping[str, Sequence[str]], specimen: str | None, mark: Mark, direction: int = 0) -> None:
-        """Choose among the unused columns by their first cells. A `direction` of 1 says that time runs forwards."""
+    def __init__(self, head: Mapping[str, Sequence[str]], specimen: str | None, mark: Mark) -> None:
+        """Choose among the unused columns by their first cells."""
         dates = {name: cells for name, cells in head.items() if cells and is_moment(cells[0])}
-        clock = DateColumns.among(dates)
-        self._direction = direction or time_direction(clock.seconds(dates))
-        # Dates are slow to parse, and only needed if the rows are not in their order. A lone `12:30` may be a duration.
-        is_clock = clock.dated is not None or headers.is_time_name(clock.timed or "")
-        self._clock = clock if is_clock and not self._direction else None
-        self._moments = array("d")
+        self._dates = DateColumns(dates)
         self._mark: Mark = mark
         others = [name for name, cells in head.items() if name not in dates and _may_relate(name, cells)]
         others.sort(key=lambda name: not headers.is_bookkeeping_name(name))
@@ -42,37 +37,27 @@ class Aside:
     @property
     def names(self) -> list[str]:
         """Return the columns that `extend` needs."""
-        return list(dict.fromkeys([*(self._clock.names if self._clock else ()), *self._values]))
+        return list(dict.fromkeys([*self._dates.names, *self._values]))
 
     def extend(self, cells: Mapping[str, Sequence[str]]) -> None:
         """Add rows, which are given by column."""
-        if self._clock:
-            self._moments.extend(self._clock.seconds(cells))
+        self._dates.extend(cells)
         for name, values in self._values.items():
             if values.typecode == "q":
                 values.extend(0 if word.lower() in MISSING else hash(word) for word in map(str.strip, cells[name]))
             else:
                 values.extend(numbers(cells[name], self._mark) or map(self._number, cells[name]))
 
-    def keep(self, is_kept: Sequence[bool]) -> None:
-        """Drop the other rows."""
-        self._moments = array("d", compress(self._moments, is_kept))
-        self._values = {name: array(own.typecode, compress(own, is_kept)) for name, own in self._values.items()}
-
     def _number(self, cell: str) -> float:
         value = number(cell, self._mark)
         return np.nan if value is None else value
 
-    def columns(self) -> dict[str, NDArray[Any]]:
-        """Return the columns as `Raw.aside` has them."""
-        return {name: np.asarray(values) for name, values in self._values.items()}
-
-    def moments(self, count: int) -> NDArray[np.float64] | None:
-        """Return a number for each of so many rows that rises with its date, or None if dates do not order them."""
-        if self._direction:
-            return self._direction * np.arange(count, dtype=np.float64)
-        found = np.asarray(self._moments)
-        return found if len(np.unique(found[~np.isnan(found)])) > 1 else None
+    def added_to(self, raw: Raw, is_kept: Sequence[bool] | None = None) -> Raw:
+        """Give the samples their `aside` and their `moments`. `is_kept` marks the rows that became samples."""
+        rows = slice(None) if is_kept is None else np.array(is_kept)
+        moments = self._dates.moments()
+        aside = {name: np.asarray(values)[rows] for name, values in self._values.items()}
+        return replace(raw, aside=aside, moments=None if moments is None else moments[rows])
 
 
 def _may_relate(name: str, cells: Sequence[str]) -> bool:

@@ -67,7 +67,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         mark = _mark(sheet, columns, data, findings)
         lines = content.count(b"\n") or content.count(b"\r")
         unused = {name: sheet.head[name] for name in columns.unused}
-        aside = Aside(unused, columns.specimen, mark, direction=int(capture is not None and capture.has_stamps))
+        aside = Aside(unused, columns.specimen, mark)
         table = _Table(sheet, columns, aside, mark, findings)
         where = f"in {Path(findings.where).name}, " if len(data.files) > 1 else ""
         rows = _whole_rows(sheet, capture is not None, findings, where)
@@ -78,7 +78,8 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     except csv.Error as error:
         findings.say(f"{error}", 'close every quote, and write a quote in a cell as ""')
         raise UnreadableError from error
-    return table.end(guessed=data.features is None)
+    raw = table.end(guessed=data.features is None)
+    return replace(raw, moments=np.arange(len(raw.x), dtype=np.float64)) if capture and capture.has_stamps else raw
 
 
 def memory_to_read(content: bytes) -> int:
@@ -177,6 +178,7 @@ class _Table:
         self._others = {name: sheet.names.index(name) for name in columns.others}
         self._words: dict[str, list[str | None]] = {name: [] for name in self._others}
         self._aside = aside
+        self._is_kept: list[bool] | None = None
         self._unused = {name: sheet.names.index(name) for name in aside.names}
 
     def extend(self, lines: Sequence[int], rows: Sequence[Sequence[str]]) -> None:
@@ -238,7 +240,7 @@ class _Table:
         self._words = {name: list(compress(words, is_kept)) for name, words in self._words.items()}
         self._lines = array("q", compress(self._lines, is_kept))
         self._findings.rows = self._lines
-        self._aside.keep(is_kept)
+        self._is_kept = is_kept
 
     def _number(self, column: str, row: int, cell: str) -> float:
         value = number(cell, self._mark)
@@ -260,7 +262,7 @@ class _Table:
         x = np.asarray(self._values, np.float64).reshape(len(self._lines), len(self._features))
         words = self._words
         label, part, group = self._columns.label, self._columns.part, self._columns.group
-        return Raw(
+        raw = Raw(
             x=x,
             columns=[f"column {name!r}" for name in self._columns.features],
             y=words[label] if label is not None else [],
@@ -269,7 +271,6 @@ class _Table:
             guessed=guessed,
             lines=self._lines,
             left=self._columns.left,
-            aside=self._aside.columns(),
-            moments=self._aside.moments(len(x)),
             targets={name: self._targets(name) for name in self._columns.targets},
         )
+        return self._aside.added_to(raw, self._is_kept)

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import pairwise
-from typing import Final, Self
+from typing import Final
 
 _DATE: Final = r"(\d{4}|\d{1,2})([-/.])(\d{1,2})\2(\d{4}|\d{1,2})"
 _TIME: Final = r"(\d{1,2}):(\d\d)(?::(\d\d(?:[.,]\d+)?))?\s*([AP]M)?"
@@ -100,40 +99,3 @@ def day_order(cells: Iterable[str]) -> tuple[bool, bool]:
 
     day_first_s, month_first_s = span_s(True), span_s(False)
     return day_first_s <= month_first_s, len(dates) > 1 and max(day_first_s, month_first_s) < math.inf
-
-
-@dataclass(frozen=True)
-class DateColumns:
-    """The columns that hold a table's dates and its times of day. Either may be missing."""
-
-    dated: str | None
-    timed: str | None
-    is_day_first: bool
-
-    @classmethod
-    def among(cls, head: Mapping[str, Sequence[str]]) -> Self:
-        """Choose the first of each kind, by the first cells of columns that hold dates or times."""
-        dated = next((name for name, cells in head.items() if not is_time_of_day(cells[0])), None)
-        timed = next((name for name, cells in head.items() if is_time_of_day(cells[0])), None)
-        return cls(dated, timed, dated is None or day_order(head[dated])[0])
-
-    @property
-    def names(self) -> list[str]:
-        """Return the names of those that exist."""
-        return [name for name in (self.dated, self.timed) if name is not None]
-
-    def seconds(self, cells: Mapping[str, Sequence[str]]) -> list[float]:
-        """Return the moment of each row, or NaN."""
-        parts = [] if self.timed is None else [list(map(seconds_of_day, cells[self.timed]))]
-        if self.dated is not None:
-            days = {cell: unix_time(cell, self.is_day_first) for cell in set(cells[self.dated])}
-            parts.append([days[cell] for cell in cells[self.dated]])
-        return list(map(sum, zip(*parts, strict=False)))
-
-
-def time_direction(seconds: Sequence[float]) -> int:
-    """Return 1 if moments run forwards, -1 if they run backwards, and 0 otherwise."""
-    steps = [b - a for a, b in pairwise(seconds)]
-    forwards, backwards = sum(step > 0 for step in steps), sum(step < 0 for step in steps)
-    # A few steps the other way are midnight, or the start of another sensor's rows.
-    return int(forwards > 10 * backwards) - int(backwards > 10 * forwards)

@@ -23,7 +23,7 @@ from gossamer.models.files._specimens import Specimens, numbered
 from gossamer.models.files._test_rows import TABLE_WIDTH_MAX, has_alike_neighbours
 
 _SUSPECTS_MAX: Final = 3  # So many columns of each kind are tried, apart from those with a telling name.
-_PROBED: Final = 0.2
+_PROBED: Final = 0.2  # Relations are judged with this test fraction, so that they do not depend on the option.
 
 
 @dataclass(frozen=True)
@@ -86,10 +86,11 @@ class ChosenTests:
 
 
 def logs_of(raw: Raw, data: DataSection, groups: NDArray[np.int64] | None) -> NDArray[np.int64]:
-    """Number the logs of a table: its files, and the groups within each."""
-    if groups is None or data.is_by_file:
-        return raw.file_numbers
-    return np.unique(raw.file_numbers * (groups.max() + 1) + groups, return_inverse=True)[1]
+    """Number the logs of a table: its files, and the groups within each, unless those are too short for logs."""
+    logs = raw.file_numbers
+    if groups is not None and not data.is_by_file:
+        logs = np.unique(logs * (groups.max() + 1) + groups, return_inverse=True)[1]
+    return logs if len(logs) * _PROBED >= logs.max() + 1 else np.zeros_like(logs)
 
 
 def choose_test_rows(
@@ -204,6 +205,10 @@ def _suspects(rows: Rows, purpose: Purpose, is_timed: bool) -> Iterator[tuple[Sp
     yield from islice(_numbering_features(rows, labels), _SUSPECTS_MAX)
     if not rows.has_classes:
         yield rows.specimens("values of the target", labels), None
+    # Rows of whole numbers may well recur in new data too.
+    if raw.x.shape[1] <= TABLE_WIDTH_MAX and not all(column.is_whole() for column in series_of(raw)):
+        sums = sum(column * np.sqrt(place + 1.5) for place, column in enumerate(raw.x.T))
+        yield rows.specimens("different samples", np.unique(sums, return_inverse=True)[1]), None
 
 
 def _numbering_features(rows: Rows, labels: NDArray[np.int64]) -> Iterator[tuple[Specimens, int]]:

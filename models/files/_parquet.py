@@ -42,7 +42,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
     def words(name: str | None) -> list[Any] | None:
         return table.column(name).to_pylist() if name is not None else None
 
-    return Raw(
+    raw = Raw(
         x=np.column_stack(values),
         columns=feature_names(columns.features, values),
         y=words(columns.label) or [],
@@ -52,9 +52,8 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         left=columns.left,
         targets=targets,
         nested=any(own.ndim > 1 for own in values),
-        aside=aside.columns(),
-        moments=aside.moments(table.num_rows),
     )
+    return aside.added_to(raw)
 
 
 def _aside(pa: Any, file: Any, columns: Columns) -> Aside:

@@ -109,6 +109,41 @@ def test_a_table_with_a_clock_is_tested_on_its_end(command, clock, order):
     assert command(DRIFT)[:2] == (set(range(320)), set(range(320, 400)))
 
 
+@pytest.mark.parametrize("clock", ["when", "day,time", "timestamp"])
+def test_a_log_that_is_sorted_by_station_is_tested_on_the_end_of_all(clock):
+    order = np.argsort(ROW % 2, kind="stable")
+    write("t.csv", f"a,b,c,{clock},label", DRIFT[order], np.array(CLOCKS[clock])[order], (ROW // 2 % 2)[order])
+    assert by_run(DRIFT).tested == set(range(320, 400))
+
+
+@pytest.mark.parametrize("is_shuffled", [False, True])
+def test_a_long_log_shows_late_whether_its_months_come_first(is_shuffled):
+    rows = RANDOM.permutation(5000) if is_shuffled else np.arange(5000)
+    dates = [f"{datetime(2026, 1, 2) + timedelta(minutes=6 * int(row)):%m/%d/%Y %H:%M}" for row in rows]
+    lines = [f"{row}.5,{date},{row % 2}" for row, date in zip(rows, dates, strict=True)]
+    Path("t.csv").write_text("\n".join(["a,at,label", *lines[:70], "garbled,01/09/2027 10:00,1", *lines[70:]]))
+    assert sorted(job(width=1, features=["a"]).test_x[:, 0] - 0.5) == list(range(4000, 5000))
+
+
+def test_times_of_day_pass_midnight_and_durations_are_no_clock():
+    write("t.csv", "a,b,c,at,label", DRIFT, [f"{(22 + row // 60) % 24}:{row % 60:02}" for row in ROW], ROW % 2)
+    assert by_run(DRIFT).tested == set(range(320, 400))
+    write("t.csv", "a,b,c,lap,label", NOISE, [f"{row // 60}:{row % 60:02}" for row in SHUFFLED], COIN)
+    assert by_run(NOISE).which == "a random 20 %"
+
+
+def test_persons_who_occur_once_are_no_logs_of_their_own():
+    write("t.csv", "a,b,c,when,patient,label", NOISE, CLOCKS["when"], np.char.add("p", ROW.astype(str)), ROW % 2)
+    assert by_new(NOISE).tested == set(range(320, 400))
+
+
+@every_command
+def test_duplicate_rows_stay_on_one_side(command):
+    write("t.csv", "a,b,c,label", NOISE[SHUFFLED // 4], COIN[SHUFFLED // 4])
+    parts = command(NOISE)
+    assert parts.tested.isdisjoint(parts.trained) and "20 of the 100 different samples" in parts.which
+
+
 @pytest.mark.parametrize("features", [("a", "b", "c"), ("a", "b", "c", "millis")])
 def test_a_clock_counts_whether_or_not_it_is_a_feature(features):
     x = np.column_stack([DRIFT, CLOCKS["millis"]])

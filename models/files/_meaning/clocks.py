@@ -57,10 +57,11 @@ class Series:
             return self.values.astype(np.float64)
         if not (is_named or self.values.min() >= _UNIX_S[0]):
             return None
-        if self.is_clock():  # It may start again, so the order of the rows is safer than its values.
+        is_in_order = self.is_clock()
+        if is_in_order and self.values.min() < _UNIX_S[0]:  # It may start again, so the order of the rows is safer.
             steps = self._steps()[0]
             return (-1 if np.sum(steps < 0) > np.sum(steps > 0) else 1) * np.arange(len(self.values), dtype=np.float64)
-        return self.values.astype(np.float64) if self.is_shuffled_clock() else None
+        return self.values.astype(np.float64) if is_in_order or self.is_shuffled_clock() else None
 
     def only_rises(self) -> bool:
         """Tell whether values without a sensor's name rise in every row, as irregular serial numbers do."""

@@ -9,10 +9,10 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.models._error_codes import clip_codes, error_codes
+from gossamer.models._error_codes import error_codes
 from gossamer.models.files._findings import Findings, LabelKind, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, SINGLES_MAX, label_numbers
-from gossamer.models.files._test_rows import places_of
+from gossamer.models.files._test_rows import comparable, places_of
 
 _Floats = NDArray[np.float64]
 
@@ -83,8 +83,7 @@ class _Validation:
         groups = [rows[:: -(-len(rows) // _ROWS_PER_VALUE)] for rows in places_of(values[numbered])]
         kept = numbered[np.concatenate(groups)]
         largest = np.finfo(np.float32).max  # Greater features are refused later.
-        inputs = clip_codes(np.nan_to_num(x[kept].astype(np.float64)).clip(-largest, largest))
-        self._x = (inputs - inputs.mean(axis=0)) / np.where(np.ptp(inputs, axis=0) > 0, inputs.std(axis=0), 1)
+        self._x = comparable(np.nan_to_num(x[kept].astype(np.float64)).clip(-largest, largest))
         self._values = values[kept]
         self._held, self._ranks = np.unique(self._values, return_inverse=True)
 
