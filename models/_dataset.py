@@ -23,11 +23,15 @@ class Confirmation(str):
 
 
 class Split(NamedTuple):
-    """Rows that are held out, and those that are independent of them. `which` describes the former."""
+    """Rows that are held out, and those that are independent of them.
+
+    `which` describes the former, and `independent` counts the samples or specimens among them that share nothing.
+    """
 
     held: Mask
     rest: Mask
     which: str
+    independent: int
 
 
 class Relation(Protocol):
@@ -89,7 +93,6 @@ class Dataset:
     relation: Relation | None = None  # It holds rows out, if a random choice would not be independent of the others.
     overlapping: Mask | None = None  # [n]: the windows that share readings with test rows, and so are not trained on
     test_rows: str = ""  # Which rows `test` marks, in words.
-    span: int = 1  # So many consecutive rows share a reading.
     target_scaling: tuple[float, ...] = ()  # The means and the spreads of numeric targets, if they are not fitted.
 
     def original_features(self, rows: slice = slice(None)) -> NDArray[np.float64]:

@@ -27,6 +27,7 @@ from gossamer.models import Dataset, files, partition
 from gossamer.models._dataset import Relation
 from gossamer.models._describing import interface_of
 from gossamer.models._file_notes import describe_test_rows
+from gossamer.models.files._logs import window_span
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 
@@ -116,14 +117,14 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
     shape = input_shape(_option(tables, "model", "input"), features, _known_shape(data, features))
     rows = np.arange(len(dataset.y)) if dataset.overlapping is None else np.flatnonzero(~dataset.overlapping)
     if (given_test := _given_test(dataset, data, tables)) is None:
-        test, rest = _hold_out(dataset, rows, data.test_fraction, derived_seed(seed, "test"))
+        test, rest, _ = _hold_out(dataset, rows, data.test_fraction, derived_seed(seed, "test"))
     else:
         test, rest = given_test, np.setdiff1d(rows, given_test)
     fraction = data.validation or DataSection().validation
-    validation, train = _hold_out(dataset, rest, fraction, derived_seed(seed, "validation"))
+    validation, train, independent = _hold_out(dataset, rest, fraction, derived_seed(seed, "validation"))
     is_test_free = _experiment_seed(tables) is None and (given_test is None or dataset.before_test is not None)
     if not len(validation) and is_test_free:  # one cannot choose without them, but can do without a test
-        validation, test = test, validation
+        validation, test, independent = test, validation, len(test)
     if not len(validation):
         needed = "samples" if dataset.groups is None and dataset.relation is None else "groups"
         what = f"has too few {needed} to set some aside for validation"
@@ -152,7 +153,7 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         test=samples[test[shuffled(seed, len(test))]] if len(test) else samples[:0],
         split=_split_name(dataset),
         test_rows=_test_rows(dataset, data, is_drawn=given_test is None) if len(test) else "",
-        independent=max(1, len(validation) // dataset.span),
+        independent=max(1, independent),
         given=given,
         files=beside,
     )
@@ -197,14 +198,14 @@ def _given_test(dataset: Dataset, data: DataSection, tables: Tables) -> I64 | No
     return None
 
 
-def _hold_out(dataset: Dataset, rows: I64, fraction: float, seed: int) -> tuple[I64, I64]:
-    """Return a fraction of the rows, and the others that are independent of them, both shuffled."""
+def _hold_out(dataset: Dataset, rows: I64, fraction: float, seed: int) -> tuple[I64, I64, int]:
+    """Return a fraction of the rows, the others, both shuffled, and how many of the former are independent."""
     if (relation := _relation(dataset)) is None:
         held, rest = hold_out(dataset.y[rows], None if dataset.groups is None else dataset.groups[rows], fraction, seed)
-        return rows[held], rows[rest]
+        return rows[held], rows[rest], len(held) // window_span(dataset.original_features(slice(_ROWS_COMPARED)))
     split = relation.hold_out(np.isin(np.arange(len(dataset.y)), rows), fraction, seed)
     rows = rows[shuffled(seed, len(rows))]
-    return rows[split.held[rows]], rows[split.rest[rows]]
+    return rows[split.held[rows]], rows[split.rest[rows]], split.independent
 
 
 def _known_shape(data: DataSection, features: int) -> Shape | None:

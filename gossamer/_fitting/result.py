@@ -115,7 +115,7 @@ class Found:
     def chance_note(self) -> str:
         """Say how far to trust the ranking."""
         count, apart = len(self.problem.validation), self.problem.independent
-        overlap = f", of which {apart:,} do not overlap" * (apart < count)
+        overlap = f", of which {apart:,} are independent" * (apart < count)
         points = f"{100 * self.chance:.1f} points"
         return f"with {count:,} validation samples{overlap}, differences below {points} may be chance"
 

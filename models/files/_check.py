@@ -14,7 +14,7 @@ from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, frozen
 from gossamer.models.files._features import why_no_features, without_features
-from gossamer.models.files._findings import Findings, UnreadableError
+from gossamer.models.files._findings import Findings, LabelKind, UnreadableError
 from gossamer.models.files._independent import Purpose, Rows, choose_test_rows, logs_of
 from gossamer.models.files._labels import as_word, read_labels
 from gossamer.models.files._raw import Raw
@@ -55,6 +55,8 @@ def check(
         _refuse_dropped_rows(raw, findings)
     raw = replace(raw, x=finite_features(raw, findings))
     y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
+    if findings.label_kind is LabelKind.QUANTITY:  # No error should advise an output for each of its values.
+        raise UnreadableError
     targets, target_names = read_targets(raw, task, data.files, findings) if task and raw.targets else (None, ())
     given = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
     groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
@@ -98,7 +100,6 @@ def check(
             relation=tests.relation,
             overlapping=tests.overlapping,
             test_rows=tests.which,
-            span=tests.span,
             has_inferred_classes=not (data.classes or raw.class_names or raw.classes),
         )
     )

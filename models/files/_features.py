@@ -57,7 +57,7 @@ def _note_doubt(column: Series, y: NDArray[np.uint8], findings: Findings) -> Non
     """Note a feature that may be a sensor, but gives the class away if it is none."""
     if roles.class_levels(column.values, y) > 1:
         doubt = f"{roles.CONSTANT}; if no board measures it"
-    elif why := column.doubt():
+    elif (why := column.doubt()) and not headers.CALENDAR_NAME.fullmatch(column.name):
         doubt = f"{why}; if it is a time or a counter"
     else:
         return

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from itertools import islice
 from typing import Any, Final, Self
 
 import numpy as np
@@ -13,16 +11,15 @@ from numpy.typing import NDArray
 from gossamer.experiment import DataSection
 from gossamer.models import partition
 from gossamer.models._dataset import Mask, Relation
-from gossamer.models.files._features import series_of
 from gossamer.models.files._findings import Findings
-from gossamer.models.files._labels import CLASSES_MAX
 from gossamer.models.files._logs import Log, find_times, window_span
-from gossamer.models.files._meaning import headers, roles
+from gossamer.models.files._meaning import roles
 from gossamer.models.files._raw import Raw, find_column
 from gossamer.models.files._specimens import Specimens, numbered
-from gossamer.models.files._test_rows import TABLE_WIDTH_MAX, has_alike_neighbours
+from gossamer.models.files._suspects import Suspect, repeating_columns, suspects
+from gossamer.models.files._test_rows import has_alike_neighbours
 
-_SUSPECTS_MAX: Final = 3  # So many columns of each kind are tried, apart from those with a telling name.
+_FLATTERING: Final = ", so random test rows could flatter the score"
 _PROBED: Final = 0.2  # Relations are judged with this test fraction, so that they do not depend on the option.
 
 
@@ -63,9 +60,9 @@ class Rows:
         whose = "" if logs.min() == logs.max() else f" in each {'group' if self.data.owners else 'file'}"
         return Log(self.classes, logs, whose, find_times(self.raw, logs), window_span(self.raw.x))
 
-    def specimens(self, noun: str, ids: NDArray[np.int64], is_named: bool = False) -> Specimens:
+    def specimens(self, noun: str, ids: NDArray[np.int64]) -> Specimens:
         """Return the specimens that these numbers tell apart."""
-        return Specimens(noun, ids, self.values, self.has_classes, is_named)
+        return Specimens(noun, ids, self.values, self.has_classes)
 
 
 @dataclass(frozen=True, eq=False)
@@ -82,7 +79,6 @@ class ChosenTests:
     overlapping: Mask | None = None
     numbering: dict[int, str] = field(default_factory=dict)
     is_log: bool = False
-    span: int = 1
 
 
 def logs_of(raw: Raw, data: DataSection, groups: NDArray[np.int64] | None) -> NDArray[np.int64]:
@@ -107,7 +103,7 @@ def choose_test_rows(
     # In a private run, no label may decide which other rows are tested.
     unlabelled = replace(rows, values=np.zeros(len(rows.values), np.uint8), has_classes=True) if is_private else rows
     log = unlabelled.as_log()
-    found = replace(found, span=log.span, relation=log if log.is_timed else None)
+    found = replace(found, relation=log if log.is_timed else None)
     if given is not None:
         return found
     relation: Relation | None = log
@@ -116,18 +112,21 @@ def choose_test_rows(
         if name is None:
             findings.say(f"column {data.specimen!r} cannot name specimens", "give it words or numbers in every file")
             return found
-        relation = unlabelled.specimens(f"specimens in {name}", numbered(rows.raw.aside[name]), is_named=True)
+        relation = unlabelled.specimens(f"specimens in {name}", numbered(rows.raw.aside[name]))
     elif data.hold_out != "last":
-        is_alike = not log.is_timed and has_alike_neighbours(rows.raw.x, log.sources * CLASSES_MAX + rows.classes)
-        found = replace(found, is_log=log.is_timed or is_alike)
         if purpose is None:
-            return found
-        relation, place = _find_relation(rows, log, is_alike, purpose)
-        if (relation is None and is_alike) or (relation is not None and is_private):
-            _ask_for_order(relation is None, findings)
-            return found
-        found = replace(found, numbering={} if place is None else {place: roles.ID})
-    if relation is None:
+            return replace(found, is_log=log.is_timed or has_alike_neighbours(rows.raw.x, log.sources, rows.classes))
+        suspect, is_alike = _find_specimens(rows, log, purpose)
+        relation = suspect.specimens if suspect else found.relation
+        if is_alike and (suspect is None or suspect.doubt):
+            _ask_for_option(f"neighbouring rows are much alike, as in a log{_FLATTERING}", findings)
+        elif suspect and suspect.doubt:
+            _ask_for_option(suspect.doubt + _FLATTERING, findings)
+        elif relation is not None and is_private:
+            _ask_for_option("its rows are related, but a private run must not choose by their values", findings)
+        elif suspect and suspect.numbering is not None:
+            found = replace(found, numbering={suspect.numbering: roles.ID})
+    if relation is None or findings:
         return found
     return _held_out(replace(found, relation=relation), rows, purpose.seed if purpose else 0, findings)
 
@@ -145,77 +144,37 @@ def _held_out(found: ChosenTests, rows: Rows, seed: int, findings: Findings) -> 
     return replace(found, test=test.held, which=test.which, validation=validation, overlapping=~test.held & ~test.rest)
 
 
-def _find_relation(rows: Rows, log: Log, is_alike: bool, purpose: Purpose) -> tuple[Relation | None, int | None]:
-    """Return the first specimens that would flatter the usual test, or else the log if it is in the order of time.
-
-    The second result is the place of a feature that numbers those specimens.
-    """
-    count = len(rows.values)
-    if log.is_timed:
-        is_test = log.hold_out(np.ones(count, np.bool_), _PROBED, 0).held
-    else:
-        is_test = np.isin(np.arange(count), partition.split(0, count, _PROBED)[0])
-    for suspect, place in _suspects(rows, purpose, log.is_timed) if is_test.any() and not is_test.all() else ():
-        x = rows.raw.x if place is None else np.delete(rows.raw.x, place, axis=1)
+def _find_specimens(rows: Rows, log: Log, purpose: Purpose) -> tuple[Suspect | None, bool]:
+    """Return the first specimens that would flatter the usual test, and whether neighbouring rows are alike."""
+    raw, data, unnumbered = rows.raw, rows.data, rows.specimens("", np.zeros(0, np.int64))
+    groups = {}
+    if rows.groups is not None and data.group is not None and not purpose.keeps_groups:
+        groups[data.group] = np.unique(rows.groups, return_inverse=True)[1]
+    columns = repeating_columns(raw, unnumbered, groups)
+    owners = [one.ids for one in columns if one.kind == roles.OWNER][:1]  # Their logs may be interleaved.
+    is_alike = not log.is_timed and any(
+        has_alike_neighbours(raw.x, own, rows.classes) for own in (log.sources, *owners)
+    )
+    has_files = raw.files is not None and not (purpose.keeps_groups and data.is_by_file)
+    end = log.hold_out(np.ones(len(raw.x), np.bool_), _PROBED, 0).held if log.is_timed else None
+    for suspect in suspects(raw, unnumbered, columns, has_files, log.is_timed):
+        found, count = suspect.specimens, len(suspect.x)
         # Specimens explain alike neighbours only if their rows stand together.
-        explains = suspect.ids.max() == np.count_nonzero(np.diff(suspect.ids))
-        if is_alike and explains and suspect.is_named and suspect.ids.max() + 1 >= 1 / _PROBED:
-            return suspect, place
-        if (suspect.is_named or explains or not is_alike) and suspect.flatter(x, is_test):
-            return suspect, place
-    return log if log.is_timed else None, None
+        explains = found.count == np.count_nonzero(np.diff(found.ids)) + 1
+        if is_alike and explains and found.kind and found.count >= 1 / _PROBED:
+            return suspect, is_alike
+        is_test = np.isin(np.arange(count), partition.split(0, count, _PROBED)[0]) if end is None else end
+        if (found.kind or explains or not is_alike) and found.flatter(suspect.x, is_test):
+            return suspect, is_alike
+    return None, is_alike
 
 
-def _ask_for_order(are_merely_alike: bool, findings: Findings) -> None:
+def _ask_for_option(why: str, findings: Findings) -> None:
     """Refuse a table until its owner says how to test on it."""
     remedies = findings.remedies
     last, random = (remedies.hold_out.format(value) for value in ("last", "random"))
-    what = (
-        "neighbouring rows are much alike, as in a log, so random test rows could flatter the score"
-        if are_merely_alike
-        else "its rows depend on each other, but a private run must not choose its test rows by their values"
-    )
     findings.say(
-        what,
-        f"if the rows are in the order of time, {last}; if they are only sorted, as in a calibration, {random}; "
-        f"if a column names persons or specimens, {remedies.specimen}",
+        why,
+        f"if the rows are in the order of time, {last}; if a column names persons or specimens, {remedies.specimen}; "
+        f"if new rows will be like any of these, as in a sorted calibration, {random}",
     )
-
-
-def _suspects(rows: Rows, purpose: Purpose, is_timed: bool) -> Iterator[tuple[Specimens, int | None]]:
-    """Yield the ways to tell specimens apart, the likeliest first, each with the place of the feature that does so."""
-    raw, count = rows.raw, len(rows.values)
-    columns = {name: numbered(values) for name, values in raw.aside.items() if not headers.is_time_name(name)}
-    if rows.groups is not None and rows.data.group is not None and not purpose.keeps_groups:
-        columns[rows.data.group] = np.unique(rows.groups, return_inverse=True)[1]
-    repeated = [
-        rows.specimens(f"specimens in {name}", ids, roles.kind_of_id(name, is_recording=False) is not None)
-        for name, ids in columns.items()
-        if 1 < ids.max() + 1 < count
-    ]
-    # Persons come before their sessions, whose rows are still of known persons.
-    yield from ((one, None) for one in sorted(repeated, key=lambda one: one.ids.max()) if one.is_named)
-    unnamed = sorted((one for one in repeated if not one.is_named), key=lambda one: -one.ids.max())
-    yield from ((one, None) for one in unnamed[:_SUSPECTS_MAX])
-    if raw.files is not None and not (purpose.keeps_groups and rows.data.is_by_file):
-        yield rows.specimens("files", np.unique(raw.files, return_inverse=True)[1]), None
-    if is_timed:  # The readings of a log repeat because they change slowly.
-        return
-    labels = np.unique(rows.values, return_inverse=True)[1]
-    yield from islice(_numbering_features(rows, labels), _SUSPECTS_MAX)
-    if not rows.has_classes:
-        yield rows.specimens("values of the target", labels), None
-    # Rows of whole numbers may well recur in new data too.
-    if raw.x.shape[1] <= TABLE_WIDTH_MAX and not all(column.is_whole() for column in series_of(raw)):
-        sums = sum(column * np.sqrt(place + 1.5) for place, column in enumerate(raw.x.T))
-        yield rows.specimens("different samples", np.unique(sums, return_inverse=True)[1]), None
-
-
-def _numbering_features(rows: Rows, labels: NDArray[np.int64]) -> Iterator[tuple[Specimens, int]]:
-    """Yield the features of whole numbers of which each value has only one of the numbered labels."""
-    columns = series_of(rows.raw) if 1 < rows.raw.x.shape[1] <= TABLE_WIDTH_MAX else []
-    for place, column in enumerate(columns):
-        if column.is_whole():
-            ids = np.unique(column.values, return_inverse=True)[1]
-            if len(np.unique(ids * len(labels) + labels)) == ids.max() + 1:
-                yield rows.specimens(f"specimens in {column.name}", ids), place

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -15,6 +14,7 @@ from gossamer.models.files._meaning.clocks import Series
 from gossamer.models.files._raw import Raw
 from gossamer.models.files._test_rows import Order, choose_tests
 
+_CALENDAR: Final = ("year", "month", "day", "hour", "minute", "second")
 _ROWS_COMPARED: Final = 32
 _CHANGES_MIN: Final = 8
 _TOLERANCE: Final = 1e-5  # Of the largest value.
@@ -51,21 +51,32 @@ class Log:
         is_near = np.convolve(held, np.ones(2 * self.span - 1))[self.span - 1 :][: len(held)] > 0
         which = which if self.times is None else which.replace("last", "newest")
         why = ", and no window that overlaps them is trained on" if self.span > 1 else ""
-        return Split(held, among & ~is_near, f"{which}{self.whose}{why}")
+        return Split(held, among & ~is_near, f"{which}{self.whose}{why}", int(held.sum()) // self.span)
 
 
 def find_times(raw: Raw, sources: NDArray[np.int64]) -> NDArray[np.float64] | None:
     """Return numbers that rise with each row's time, if the table has a clock, whether or not that is a feature."""
     if raw.moments is not None:
         return raw.moments
+    if (dates := _calendar(raw)) is not None:
+        return dates
     unused = [Series(name, values, sources) for name, values in raw.aside.items() if values.dtype.kind == "f"]
     return next((times for one in (*unused, *series_of(raw, sources)) if (times := one.times()) is not None), None)
+
+
+def _calendar(raw: Raw) -> NDArray[np.float64] | None:
+    """Return numbers that rise with the date, if its parts are features of their own."""
+    parts = {column.name.lower(): column.values for column in series_of(raw)}
+    if not parts.keys() >= set(_CALENDAR[:3]):
+        return None
+    dates = sum(parts.get(name, 0) * np.float64(100.0**-place) for place, name in enumerate(_CALENDAR))
+    return np.asarray(dates) if np.ptp(dates) else None
 
 
 def window_span(x: NDArray[Any]) -> int:
     """Return how many consecutive rows [n, d] share a reading, if most of the first ones are shifted copies."""
     x = x[:_ROWS_COMPARED].astype(np.float64)
-    width = x.shape[1]
+    width: int = x.shape[1]
     tolerance = _TOLERANCE * np.abs(x).max()
     changes = np.abs(np.diff(x[1:], axis=1)) > tolerance  # A constant background matches at any shift.
     # The last reading of a row comes again in the next one, which rules out most shifts at once.
@@ -74,5 +85,5 @@ def window_span(x: NDArray[Any]) -> int:
         if 2 * repeats[shift] >= len(x):
             is_copy = (np.abs(x[:-1, shift:] - x[1:, :-shift]) <= tolerance).all(axis=1)
             if 2 * np.count_nonzero(is_copy & (changes[:, :-shift].sum(axis=1) >= _CHANGES_MIN)) >= len(x):
-                return math.ceil(width / shift)
+                return -(-width // shift)
     return 1

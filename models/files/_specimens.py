@@ -10,20 +10,22 @@ from numpy.typing import NDArray
 
 from gossamer.models import partition
 from gossamer.models._dataset import Mask, Split
+from gossamer.models.files._meaning import roles
 from gossamer.models.files._test_rows import comparable, places_of
 
 _Places = NDArray[np.intp]
 _Floats = NDArray[np.float64]
 
 _FOLDS: Final = 5
-_SPECIMENS_MIN: Final = 8  # Fewer values of a column without a telling name are rather settings or sites.
+SPECIMENS_MIN: Final = 8  # Fewer values of a column without a telling name are rather settings or sites.
+_ROUGH_BELOW: Final = 20  # One of fewer tested specimens can be worth over five points.
 _TREES: Final = 20
 _PER_CLASS_MIN: Final = 3  # A class of fewer specimens may vanish with a fold.
 _SEEN_MIN: Final = 0.1  # Below this share of test rows from trained specimens, the score can hardly gain.
 _COMPARED_MAX: Final = 200  # The reference models see so many specimens, and `_ROWS_MAX` rows on each side.
 _ROWS_MAX: Final = 1500
-_NEAREST_MIN: Final = 0.25
-_PURE_SHARE: Final = 0.95
+_NEAREST_MIN: Final = 0.25  # So much more often than by chance, the nearest row must be of the same specimen.
+_PURE_SHARE: Final = 0.8  # Specimens tell the label if they explain so much of its variance.
 _ERROR_RATIO: Final = 1.2
 _ERROR_RISE: Final = 0.1  # In standard deviations of the target.
 _ACCURACY_DROP: Final = 0.03
@@ -35,15 +37,20 @@ class Specimens:
     """A way to tell which rows are of the same person or specimen.
 
     `ids` numbers the specimens from 0, and `values` has each row's class or first target. `noun` names them in the
-    plural, and `is_named` says that the user or the column's name calls them persons or specimens.
+    plural, and `kind` is that of `roles.kind_of_id` if the column's name calls them persons or specimens.
     """
 
     noun: str
     ids: NDArray[np.int64]
     values: NDArray[Any]
     has_classes: bool
-    is_named: bool = False
+    kind: str | None = None
     name = "by specimen"
+
+    @property
+    def count(self) -> int:
+        """Return the number of specimens."""
+        return int(self.ids.max()) + 1
 
     def hold_out(self, among: Mask, fraction: float, seed: int) -> Split:
         """Hold out all rows of a fraction of the specimens, spread over the classes or the target's range.
@@ -73,7 +80,12 @@ class Specimens:
             if not tested[classes[rows]].all():
                 take(rows)
         taken = len(np.unique(self.ids[held]))
-        return Split(held, among & ~held, f"all rows of {taken:,} of the {len(specimens):,} {self.noun}")
+        which = f"all rows of {taken:,} of the {len(specimens):,} {self.noun}"
+        if not taken:
+            which = f"each of the {len(specimens)} {self.noun} is the only one of its class"
+        return Split(
+            held, among & ~held, which + (", so the score is rough" if 0 < taken < _ROUGH_BELOW else ""), taken
+        )
 
     def _sorted(self, rows: _Places) -> list[_Places]:
         """Return these rows by specimen, in the order of their mean value. Ties keep the order of their first rows."""
@@ -82,22 +94,27 @@ class Specimens:
 
     def flatter(self, x: NDArray[Any], is_test: Mask) -> bool:
         """Tell whether a model of features [n, d] does clearly better on these tests for knowing their specimens."""
-        is_trained = np.bincount(self.ids[~is_test], minlength=self.ids.max() + 1) > 0
+        if is_test.all() or not is_test.any():
+            return False
+        is_trained = np.bincount(self.ids[~is_test], minlength=self.count) > 0
         seen_share = float(is_trained[self.ids[is_test]].mean())
         if seen_share < _SEEN_MIN:
             return False
-        is_compared = np.isin(self.ids, _thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
-        trained, tests = (_thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
+        is_compared = np.isin(self.ids, thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
+        trained, tests = (thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
         folds = self._folds(trained)
         tests = tests[folds[tests] >= 0]
-        if len(np.unique(self.ids[tests])) < (_PER_CLASS_MIN if self.is_named else _SPECIMENS_MIN):
-            return self.is_named and self._tell_class()  # Nothing can show that a model learns more than who is who.
+        if len(np.unique(self.ids[tests])) < _PER_CLASS_MIN:
+            # Nothing can show that a model learns more than who is who. An ID per class only numbers the classes.
+            is_person = self.kind == roles.OWNER or (self.kind is not None and self.count > len(np.unique(self.values)))
+            return is_person and self.has_classes and self.tell_label()
         inputs = np.split(comparable(x[np.concatenate([trained, tests])]), [len(trained)])
-        if not (self.is_named or np.mean(self.ids[trained[_nearest(*inputs)]] == self.ids[tests]) >= _NEAREST_MIN):
+        nearest = trained[squared_distances(inputs[1], inputs[0]).argmin(axis=1)]
+        if not self.kind and np.mean(self.ids[nearest] == self.ids[tests]) < _NEAREST_MIN + 1 / self.count:
             return False  # This spares most tables the models.
         known, new = self._losses(inputs, trained, tests, folds)
         rises = new - known
-        if not self.is_named:  # A few odd values must not make specimens of an arbitrary column.
+        if not self.kind and self.count >= SPECIMENS_MIN:  # A few odd values must not make specimens of any column.
             rises = np.array([rises[rows].mean() for rows in places_of(self.ids[tests])])
         if rises.mean() <= _STANDARD_ERRORS * rises.std(ddof=1) / np.sqrt(len(rises)):
             return False
@@ -107,13 +124,13 @@ class Specimens:
             return bool(fresh - shown > _ACCURACY_DROP)
         return bool(np.sqrt(fresh) > max(_ERROR_RATIO * np.sqrt(shown), np.sqrt(shown) + _ERROR_RISE))
 
-    def _tell_class(self) -> bool:
-        """Tell whether nearly every specimen has only one class, and some class has several specimens."""
-        if not self.has_classes:
-            return False
-        pairs = np.unique(self.ids * (int(self.values.max()) + 1) + self.values)
-        count = self.ids.max() + 1
-        return bool(count >= _PURE_SHARE * len(pairs) and count > len(np.unique(self.values)))
+    def tell_label(self) -> bool:
+        """Tell whether the rows of a specimen have nearly the same class or target."""
+        values = self.values.astype(np.float64)
+        sizes = np.bincount(self.ids)
+        within = values - (np.bincount(self.ids, values) / sizes)[self.ids]
+        # A specimen with a single row agrees with itself, so it must not count.
+        return bool(np.square(within).sum() <= (1 - _PURE_SHARE) * values.var() * (len(values) - len(sizes)))
 
     def _folds(self, trained: _Places) -> NDArray[np.int64]:
         """Return the fold of each row's specimen, or -1 if every model needs it.
@@ -126,7 +143,7 @@ class Specimens:
             specimens = [rows for rows in specimens if per_class[self.values[rows]].min() >= _PER_CLASS_MIN]
         else:
             specimens = specimens[1:-1]
-        folds: NDArray[np.int64] = np.full(self.ids.max() + 1, -1)
+        folds: NDArray[np.int64] = np.full(self.count, -1)
         folds[[self.ids[rows[0]] for rows in specimens]] = np.arange(len(specimens)) % _FOLDS
         return folds[self.ids]
 
@@ -167,10 +184,11 @@ def numbered(values: NDArray[Any]) -> NDArray[np.int64]:
     return np.unique(np.where(is_missing, np.arange(len(values)), first[places]), return_inverse=True)[1]
 
 
-def _nearest(known: _Floats, asked: _Floats) -> _Places:
-    """Return the place of the nearest known row for each one that is asked."""
-    return np.asarray((np.square(known).sum(axis=1) - 2 * asked @ known.T).argmin(axis=1))
+def squared_distances(x: _Floats, others: _Floats) -> _Floats:
+    """Return them for each pair of rows, [len(x), len(others)]."""
+    return np.asarray(np.square(x).sum(axis=1)[:, None] + np.square(others).sum(axis=1) - 2 * x @ others.T)
 
 
-def _thinned(values: NDArray[Any], most: int) -> NDArray[Any]:
+def thinned(values: NDArray[Any], most: int) -> NDArray[Any]:
+    """Keep at most so many values, at even distances."""
     return values if len(values) <= most else values[np.arange(most) * len(values) // most]

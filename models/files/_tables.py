@@ -168,13 +168,15 @@ def _with_gaps_filled(raw: Raw) -> tuple[Raw, _Gaps]:
     if raw.x.dtype != np.uint8:
         is_missing = np.isnan(raw.x)
         lacking |= {raw.columns[at]: is_missing[:, at] for at in np.flatnonzero(is_missing.any(axis=0)).tolist()}
-    rows = np.zeros(len(raw.x), np.bool_)
-    for own in lacking.values():
-        rows |= own
-    if not (rows.any() and _are_few(rows, raw)):
-        return raw, _Gaps(np.zeros_like(rows), {})
-    x = raw.x if raw.x.dtype == np.uint8 else np.where(np.isnan(raw.x), 0.0, raw.x)
-    return replace(raw, x=x), _Gaps(rows, {name: int(own.sum()) for name, own in lacking.items() if own.any()})
+    sparse = [name for name in lacking if name in raw.columns and lacking[name].mean() > _INCOMPLETE_MAX]
+    # If the other gaps are few, only the sparse columns stay empty, so that the refusal names those.
+    for refused in ([], sparse) if sparse else ([],):
+        gaps = {name: own for name, own in lacking.items() if name not in refused and own.any()}
+        rows = np.logical_or.reduce([np.zeros(len(raw.x), np.bool_), *gaps.values()])
+        if rows.any() and _are_few(rows, raw):
+            x = raw.x if raw.x.dtype == np.uint8 else np.where(is_missing & ~np.isin(raw.columns, refused), 0.0, raw.x)
+            return replace(raw, x=x), _Gaps(rows, {name: int(own.sum()) for name, own in gaps.items()})
+    return raw, _Gaps(np.zeros(len(raw.x), np.bool_), {})
 
 
 def _are_few(is_incomplete: NDArray[np.bool_], raw: Raw) -> bool:

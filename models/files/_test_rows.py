@@ -34,11 +34,13 @@ def comparable(x: NDArray[Any]) -> NDArray[np.float64]:
     return np.asarray((values - values.mean(axis=0)) / np.where(np.ptp(values, axis=0) > 0, values.std(axis=0), 1))
 
 
-def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
-    """Tell whether a row is much closer to the next one than to the other rows of its kind.
+def has_alike_neighbours(x: NDArray[Any], sources: NDArray[np.int64], classes: NDArray[np.int64]) -> bool:
+    """Tell whether a row is much closer to the next one of its source than to others of that source and its class.
 
-    `kinds` tell classes and files apart, so that a table which is merely sorted by them does not count.
+    So a table that is merely sorted by its classes or sources does not count.
     """
+    order = np.argsort(sources, kind="stable")
+    kinds = (sources * (classes.max() + 1) + classes)[order]
     pairs = np.flatnonzero(kinds[1:] == kinds[:-1])
     if len(pairs) < _ROWS_MIN:
         return False
@@ -47,7 +49,7 @@ def has_alike_neighbours(x: NDArray[Any], kinds: NDArray[np.int64]) -> bool:
     others = np.concatenate(
         [np.roll(own, len(own) // 3) for own in np.split(rows, np.flatnonzero(np.diff(kinds[rows])) + 1)]
     )
-    values, *compared = np.split(comparable(x[np.concatenate([rows, rows + 1, others])]), 3)
+    values, *compared = np.split(comparable(x[order[np.concatenate([rows, rows + 1, others])]]), 3)
     near, far = (np.square(own - values) for own in compared)
     # Noisy sensors hide the slow ones in a row's distance. One slow column is no sign, as a table may be sorted by it.
     slow = np.count_nonzero(near.clip(max=_STEP_MAX).mean(axis=0) < _ALIKE * far.clip(max=_STEP_MAX).mean(axis=0))

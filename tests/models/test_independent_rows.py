@@ -207,6 +207,56 @@ def test_chance_does_not_make_persons_matter(seed):
     assert by_run(NOISE).which == "a random 20 %"
 
 
+def test_a_feature_that_identifies_persons_stays_if_it_is_a_measurement():
+    weight = RANDOM.normal(75, 12, 40).round(3)[PERSON]
+    write("t.csv", "a,b,c,mass,label", TRAITS, weight, PERSON % 2)
+    assert not shared(by_run(np.column_stack([TRAITS, weight])), PERSON)
+
+
+def test_numbered_persons_are_found_beside_a_noisy_target():
+    write("t.csv", "a,b,c,proband,label", TRAITS, PERSON, RANDOM.normal(120, 15, 40)[PERSON] + NOISE[:, 0])
+    assert not shared(by_new(TRAITS), PERSON)
+
+
+@every_command
+@pytest.mark.parametrize(("count", "column", "said"), [(6, "cow", "6 specimens in cow"), (40, "", "tight clusters")])
+def test_repetitions_that_may_recur_in_new_data_are_refused(command, count, column, said):
+    centres = np.eye(6)[PERSON % 6] @ RANDOM.normal(size=(6, 8)) if column else RANDOM.normal(size=(40, 8))[PERSON]
+    x = (centres + RANDOM.normal(0, 0.05, (400, 8))).round(5)
+    names = np.char.add("n", (PERSON % count if column else ROW).astype(str))
+    write("t.csv", f"a,b,c,d,e,f,g,h,{column or 'remark'},label", x, names, PERSON % 2)
+    with pytest.raises(GossamerError, match=f"{said}.*specimen.*random"):
+        command(x)
+    assert len(command(x, hold_out="random").tested) == 80
+
+
+def test_one_person_per_class_is_refused_but_a_number_per_class_is_not():
+    write("t.csv", "a,b,c,patient,label", NOISE, 7 + COIN, COIN)
+    with pytest.raises(GossamerError, match=r"only one of its class.*random"):
+        job()
+    write("t.csv", "a,b,c,class_id,label", NOISE, 7 + COIN, COIN)
+    assert by_run(NOISE).which == "a random 20 %"
+
+
+def test_the_points_of_a_grid_are_no_specimens():
+    x = 1.5 * RANDOM.integers(4, size=(400, 3))
+    write("t.csv", "a,b,c,label", x, (x.sum(axis=1) / 1.5 % 2).astype(int))
+    assert job().test_rows == "a random 20 %"
+
+
+def test_interleaved_logs_are_alike_too():
+    x = np.stack([DRIFT[:200], DRIFT[200:][::-1] + 50], axis=1).reshape(400, 3)
+    write("t.csv", "a,b,c,node,label", x, np.tile(["A", "B"], 200), ROW // 40 % 2)
+    with pytest.raises(GossamerError, match="neighbouring rows"):
+        job()
+
+
+def test_the_parts_of_a_date_are_a_clock():
+    parts = np.array([moment.timetuple()[:4] for moment in MOMENTS])
+    write("t.csv", "a,b,c,Year,Month,Day,Hour,label", DRIFT[SHUFFLED], parts[SHUFFLED], SHUFFLED % 2)
+    assert by_run(np.column_stack([DRIFT, parts])).tested == set(range(320, 400))
+
+
 def test_persons_in_blocks_explain_why_neighbours_are_alike():
     order = np.argsort(PERSON, kind="stable")
     write(
@@ -268,7 +318,7 @@ def test_alike_neighbours_are_refused_until_the_option_is_written(command, optio
     write("t.csv", ",".join(["a,b,c,d,e"[: 2 * x.shape[1] - 1], "row,label"]), x, ROW, ROW // 20 % 2)
     with pytest.raises(GossamerError) as error:
         command(x)
-    assert mentions(str(error.value), option.format("last"), option.format("random"), "specimen")
+    assert mentions(str(error.value), option.format("last"), "specimen", option.format("random"))
     assert command(x, hold_out="last").tested == set(range(320, 400))
 
 
@@ -354,5 +404,10 @@ def test_the_summary_and_the_report_say_which_rows_were_tested(capsys):
     write("t.csv", "a,b,c,patient,label", TRAITS, NAMES, PERSON % 2)
     Path("t.toml").write_text(dump(sections()))
     assert main(["run", "t.toml", "--engine", "numpy", "--out", "r"]) == 0
-    assert capsys.readouterr().out.count("\ntest rows: all rows of 8 of the 40 specimens in patient\n") == 1
+    assert (
+        capsys.readouterr().out.count(
+            "\ntest rows: all rows of 8 of the 40 specimens in patient, so the score is rough\n"
+        )
+        == 1
+    )
     assert "8 of the 40 specimens" in Path("r/report.html").read_text()

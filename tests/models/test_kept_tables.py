@@ -161,6 +161,12 @@ def test_a_few_incomplete_rows_are_left_out_and_many_are_refused(tmp_path):
     assert mentions(refusal(tmp_path, {"t.csv": "\n".join(lines)}), "'b'", "no value")
 
 
+def test_only_the_column_with_many_gaps_is_refused(tmp_path):
+    lines = [f"{row % 7}.5,{'' if row == 3 else row * 37 % 11},{'' if row % 3 else 1.5},{row % 3}" for row in range(60)]
+    said = refusal(tmp_path, {"t.csv": "\n".join(["a,b,depth,label", *lines])}, layers=(3, 3))
+    assert mentions(said, "'depth'", "no value", "data.features") and "'b'" not in said
+
+
 def test_a_log_without_a_clock_is_refused_and_a_table_sorted_by_class_is_not(tmp_path):
     draw = np.random.default_rng(1)
 

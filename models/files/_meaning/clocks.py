@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -17,6 +18,7 @@ _EVEN_SHARE: Final = 0.8
 _EVEN_TOLERANCE: Final = 0.2
 _UNIX_S: Final = (1e9, 4e9)
 _DATES: Final = (19000101, 20991231)
+_CHANNEL: Final = re.compile(r"(?i)[a-z]{1,3}_?\d{1,3}")  # Such as A0 or ch_3.
 _REPEATS_MIN: Final = 4  # Where so many repeated values are expected, a sensor has none with a chance of exp(-4).
 _SERIALS_MIN: Final = 30
 _ROWS_GLANCED: Final = 200
@@ -65,7 +67,7 @@ class Series:
 
     def only_rises(self) -> bool:
         """Tell whether values without a sensor's name rise in every row, as irregular serial numbers do."""
-        if len(self.values) <= _SERIALS_MIN or headers.is_sensor_name(self.name):
+        if len(self.values) <= _SERIALS_MIN or headers.is_sensor_name(self.name) or _CHANNEL.fullmatch(self.name):
             return False
         return any((steps > 0).all() for steps in self._steps())
 

@@ -15,7 +15,7 @@ OWNER_NAME: Final = re.compile(
 )
 ID_NAME: Final = re.compile(
     rf"(?i)(.*[ _])?id|(?-i:.*[a-z]I[dD])|(session|recording|trial|take|run|experiment|repetition|file)({_NUMBER})?"
-    rf"|(serial|specimen)({_NUMBER})?|s/?n"
+    rf"|(serial|specimen|barcode)({_NUMBER})?|s/?n"
 )
 CLASS_NAME: Final = re.compile(r"(?i)labels?|class(es)?|target|category")
 # These two count only in recordings. In a table of samples, `window` and `state` may well be switches.
@@ -29,8 +29,8 @@ COUNTER_NAME: Final = re.compile(
 REMARK_NAME: Final = re.compile(
     r"(?i)(.*[ _])?(remarks?|comments?|notes?|memo|description|info|message|bemerkung(en)?|kommentar)"
 )
-MOMENT_NAME: Final = re.compile(r"(?i)stamp|unix|epoch|date|uptime")  # Other times may be durations.
-_CALENDAR_NAME: Final = re.compile(r"(?i)year|month|week|(week)?day|hour|minute|second")
+MOMENT_NAME: Final = re.compile(r"(?i)stamp|unix|epoch|date|datum|uptime")  # Other times may be durations.
+CALENDAR_NAME: Final = re.compile(r"(?i)year|month|week|(week)?day|hour|minute|second")
 _MOTION_NAME: Final = re.compile(
     r"(?i)(a|g|.*acc[a-z]*|.*gyr[a-z]*)?[ _.-]?[xyz]( ?[(\[].*)?|[xyz][ _-]?(acc|gyr|axis).*"
 )
@@ -86,7 +86,9 @@ def is_time_name(name: str) -> bool:
     words = words_of(name)
     if len(name) < 2 or not words or "flight" in words:
         return False
-    return bool(states_time(" ".join(words)) or _TIME_FIRST.fullmatch(words[0]) or words[-1] in ("timestamp", "date"))
+    return bool(
+        states_time(" ".join(words)) or _TIME_FIRST.fullmatch(words[0]) or words[-1] in ("timestamp", "date", "datum")
+    )
 
 
 def mentions_time(name: str) -> bool:
@@ -96,7 +98,7 @@ def mentions_time(name: str) -> bool:
 
 def is_bookkeeping_name(name: str) -> bool:
     """Tell whether a name is that of a time, a part of a date, a counter or an ID."""
-    patterns = _CALENDAR_NAME, COUNTER_NAME, ID_NAME, OWNER_NAME
+    patterns = CALENDAR_NAME, COUNTER_NAME, ID_NAME, OWNER_NAME
     return is_time_name(name) or any(pattern.fullmatch(name) for pattern in patterns)
 
 
