@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any, Final
 
 import numpy as np
@@ -10,6 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer.models._dataset import Mask, Split
 from gossamer.models.files._features import series_of
+from gossamer.models.files._meaning import roles
 from gossamer.models.files._meaning.clocks import Series
 from gossamer.models.files._raw import Raw
 from gossamer.models.files._test_rows import Order, choose_tests
@@ -60,8 +62,12 @@ def find_times(raw: Raw, sources: NDArray[np.int64]) -> NDArray[np.float64] | No
         return raw.moments
     if (dates := _calendar(raw)) is not None:
         return dates
-    unused = [Series(name, values, sources) for name, values in raw.aside.items() if values.dtype.kind == "f"]
-    return next((times for one in (*unused, *series_of(raw, sources)) if (times := one.times()) is not None), None)
+    unused = [Series(roles.feature_name(name), values, sources) for name, values in raw.aside.items()]
+    found = chain(
+        (one.times(is_feature=False) for one in unused if one.values.dtype.kind == "f"),
+        (one.times() for one in series_of(raw, sources)),
+    )
+    return next((times for times in found if times is not None), None)
 
 
 def _calendar(raw: Raw) -> NDArray[np.float64] | None:

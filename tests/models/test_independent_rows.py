@@ -125,6 +125,11 @@ def test_a_long_log_shows_late_whether_its_months_come_first(is_shuffled):
     assert sorted(job(width=1, features=["a"]).test_x[:, 0] - 0.5) == list(range(4000, 5000))
 
 
+def test_the_first_column_of_a_log_without_a_header_is_its_clock():
+    write("t.csv", "", np.cumsum(RANDOM.integers(1, 5, 400) / 4), NOISE, ROW % 2)
+    assert by_run(NOISE, label="5").tested == set(range(320, 400))
+
+
 def test_times_of_day_pass_midnight_and_durations_are_no_clock():
     write("t.csv", "a,b,c,at,label", DRIFT, [f"{(22 + row // 60) % 24}:{row % 60:02}" for row in ROW], ROW % 2)
     assert by_run(DRIFT).tested == set(range(320, 400))

@@ -98,7 +98,7 @@ def test_a_clock_is_left_out_if_interleaved_devices_each_have_one(name, devices)
     )
     Path("log.csv").write_text("".join([f"a,device,{name},label\n", *rows]))
     samples = dealt("log.csv").samples
-    assert samples.features == ("a",) and ("newest" in samples.test_rows) == (name == "millis")
+    assert samples.features == ("a",) and "newest" in samples.test_rows
 
 
 def test_a_shared_clock_is_left_out_if_devices_report_at_uneven_times():

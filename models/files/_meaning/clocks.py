@@ -50,9 +50,14 @@ class Series:
         """Tell whether it is a clock or a counter that follows the order of the rows."""
         return any(map(self._runs_like_clock, self._steps()))
 
-    def times(self) -> NDArray[np.float64] | None:
-        """Return numbers that rise with the rows' time, if it is a clock. A mere counter says nothing about time."""
+    def times(self, is_feature: bool = True) -> NDArray[np.float64] | None:
+        """Return numbers that rise with the rows' time, if it is a clock. A mere counter says nothing about time.
+
+        An even sweep needs no telling name, unless it is a feature.
+        """
         is_named = headers.is_time_name(self.name) or headers.mentions_time(self.name) or self._is_vague_time()
+        if not (is_feature or is_named or headers.is_bookkeeping_name(self.name)):
+            is_named = np.median(np.diff(self.values)) != 1
         if self.values.min() == self.values.max():
             return None
         if self._has_dates():

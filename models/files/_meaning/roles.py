@@ -121,7 +121,7 @@ def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None)
     if y is None:
         return None
     if column.only_rises():
-        return CLOCK
+        return ID
     levels = class_levels(column.values, y)
     if levels == len(np.unique(y)):
         return COPY
