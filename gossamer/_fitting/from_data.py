@@ -42,7 +42,7 @@ _SHAPES: Final = {  # of built-in sets and of formats
 _ROWS_COMPARED: Final = 32
 _FEATURE_MAX: Final = 100
 _ROWS_OUTLINED: Final = 5000
-_FOR_QUANTITY: Final = 'use `gossamer study` with train.task = "regression"'
+_FOR_QUANTITY: Final = 'use `gossamer new`, or `gossamer run` with train.task = "regression"'
 _REMEDIES: Final = files.Remedies(
     label_place="with --set data.label=NAME",
     or_class_columns="",
@@ -71,7 +71,7 @@ class _Loader(OtherLoader):
         if isinstance(data := tables.get("data"), dict) and "group" in data:
             data.setdefault("partition", "groups")
         if (task := _option(tables, "train", "task")) not in (None, "classification"):
-            self._note(("train", "task"), f"is {task!r}, but fit searches only for classifiers", "use `gossamer study`")
+            self._note(("train", "task"), f"is {task!r}, but fit searches only for classifiers", "use `gossamer run`")
         elif isinstance(data, dict) and isinstance(data.get("label"), list) and len(data["label"]) > 1:
             self._note(("data", "label"), "names several targets, but fit searches only for classifiers", "name one")
         section = self._validate_own(tables, "data")

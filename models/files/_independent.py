@@ -15,7 +15,7 @@ from gossamer.models.files._findings import Findings
 from gossamer.models.files._logs import Log, find_times, window_span
 from gossamer.models.files._meaning import roles
 from gossamer.models.files._raw import Raw, find_column
-from gossamer.models.files._specimens import Specimens, numbered
+from gossamer.models.files._specimens import Specimens, is_missing, numbered
 from gossamer.models.files._suspects import Suspect, repeating_columns, suspects
 from gossamer.models.files._test_rows import has_alike_neighbours
 
@@ -108,11 +108,7 @@ def choose_test_rows(
         return found
     relation: Relation | None = log
     if data.specimen is not None:
-        name = find_column(data.specimen, list(rows.raw.aside))
-        if name is None:
-            findings.say(f"column {data.specimen!r} cannot name specimens", "give it words or numbers in every file")
-            return found
-        relation = unlabelled.specimens(f"specimens in {name}", numbered(rows.raw.aside[name]))
+        relation = _named_specimens(unlabelled, data.specimen, findings)
     elif data.hold_out != "last":
         if purpose is None:
             return replace(found, is_log=log.is_timed or has_alike_neighbours(rows.raw.x, log.sources, rows.classes))
@@ -129,6 +125,21 @@ def choose_test_rows(
     if relation is None or findings:
         return found
     return _held_out(replace(found, relation=relation), rows, purpose.seed if purpose else 0, findings)
+
+
+def _named_specimens(rows: Rows, asked: str, findings: Findings) -> Specimens | None:
+    """Return the specimens of the column that the user names. It must name each row's, and repeat some."""
+    name = find_column(asked, list(rows.raw.aside))
+    if name is None:
+        findings.say(f"column {asked!r} cannot name specimens", "give it words or numbers in every file")
+        return None
+    missing = np.flatnonzero(is_missing(rows.raw.aside[name])).tolist()
+    findings.at(f"specimen {name!r}", missing, "no value", "name the specimen in every row")
+    found = rows.specimens(f"specimens in {name}", numbered(rows.raw.aside[name]))
+    if found.count == len(found.ids):
+        what = f"column {name!r} has another value in every row, so it keeps no rows together"
+        findings.say(what, "add a column with only the specimen's name, and name that")
+    return found
 
 
 def _held_out(found: ChosenTests, rows: Rows, seed: int, findings: Findings) -> ChosenTests:

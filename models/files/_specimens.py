@@ -177,11 +177,15 @@ class Specimens:
         return known, new
 
 
+def is_missing(values: NDArray[Any]) -> Mask:
+    """Mark the empty cells of a column of `Raw.aside`."""
+    return np.asarray(np.isnan(values) if values.dtype.kind == "f" else values == 0)
+
+
 def numbered(values: NDArray[Any]) -> NDArray[np.int64]:
     """Number the values of a column of `Raw.aside` as they first occur. Each missing one gets a number of its own."""
-    is_missing = np.isnan(values) if values.dtype.kind == "f" else values == 0
     _, first, places = np.unique(values, return_index=True, return_inverse=True)
-    return np.unique(np.where(is_missing, np.arange(len(values)), first[places]), return_inverse=True)[1]
+    return np.unique(np.where(is_missing(values), np.arange(len(values)), first[places]), return_inverse=True)[1]
 
 
 def squared_distances(x: _Floats, others: _Floats) -> _Floats:

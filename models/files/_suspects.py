@@ -46,7 +46,7 @@ class Suspect:
 
 
 def repeating_columns(raw: Raw, rows: Specimens, groups: dict[str, NDArray[np.int64]]) -> list[Specimens]:
-    """Return the specimens of each unused column that repeats its values. Those with fewer come first.
+    """Return the specimens of each unused column that repeats its values. Persons come first, then the fewer.
 
     `rows` has the table's labels, and `groups` further columns that are numbered from 0.
     """
@@ -56,7 +56,7 @@ def repeating_columns(raw: Raw, rows: Specimens, groups: dict[str, NDArray[np.in
         for name, ids in columns.items()
         if 1 < ids.max() + 1 < len(ids)
     ]
-    return sorted(found, key=lambda one: one.count)
+    return sorted(found, key=lambda one: (one.kind != roles.OWNER, one.count))
 
 
 def suspects(raw: Raw, rows: Specimens, columns: list[Specimens], has_files: bool, is_timed: bool) -> Iterator[Suspect]:
@@ -67,8 +67,10 @@ def suspects(raw: Raw, rows: Specimens, columns: list[Specimens], has_files: boo
             yield Suspect(one, raw.x)
         elif not is_timed:
             yield Suspect(one, raw.x, doubt=f"a model does worse on an unseen one of the {one.count} {one.noun}")
-    if has_files and raw.file_numbers.max() + 1 >= SPECIMENS_MIN:
-        yield Suspect(replace(rows, noun="files", ids=_ranks(raw.file_numbers)), raw.x)
+    if has_files:
+        files = replace(rows, noun="files", ids=_ranks(raw.file_numbers))
+        if files.count >= SPECIMENS_MIN or files.tell_label():  # A few files with mixed labels are rather boards.
+            yield Suspect(files, raw.x)
     # The readings of a log repeat because they change slowly, and the points of a grid recur in new data.
     if is_timed or (raw.x.shape[1] <= TABLE_WIDTH_MAX and _is_grid(raw.x[:_ROWS_GLANCED])):
         return

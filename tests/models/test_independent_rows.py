@@ -278,6 +278,25 @@ def test_a_file_per_person_is_tested_unseen(command):
     assert not shared(parts, PERSON) and "8 of the 40 files" in parts.which
 
 
+def test_a_few_takes_of_each_class_are_tested_unseen_but_a_few_boards_are_not():
+    x = (np.eye(6)[PERSON % 6] + RANDOM.normal(0, 0.1, (400, 6))).round(5)
+    for take in range(6):
+        rows = take == PERSON % 6
+        write(f"takes/{['tea', 'air'][take % 2]}_{take}.csv", "a,b,c,d,e,f", x[rows])
+        write(f"boards/{take}.csv", "a,b,c,d,e,f,label", x[rows], (take + (x[rows, take] > 1)) % 2)
+    assert not shared(by_new(x, file="takes/*.csv"), PERSON % 6)
+    assert len(shared(by_new(x, file="boards/*.csv"), PERSON % 6)) == 6
+
+
+@pytest.mark.parametrize(
+    ("names", "said"), [(np.where(ROW % 9 == 4, "", NAMES), "no value in lines 6, 15"), (ROW * 3, "every row")]
+)
+def test_a_column_that_keeps_no_specimens_together_is_refused(names, said):
+    write("t.csv", "a,b,c,who,label", TRAITS, names, PERSON % 2)
+    with pytest.raises(GossamerError, match=said):
+        job(specimen="who")
+
+
 def test_nodes_keep_their_own_files_and_a_refusal_says_why_a_node_has_no_person():
     for person in range(40):
         write(f"in/{person}.csv", "a,b,c,label", TRAITS[person == PERSON], [person % 2] * 10)

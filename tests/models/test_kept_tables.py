@@ -156,7 +156,7 @@ def test_a_few_incomplete_rows_are_left_out_and_many_are_refused(tmp_path):
     lines[3], lines[6] = "2,0,NA,2", "5,0,1.5,"
     found, said = dealt(tmp_path, {"t.csv": "\n".join(lines)})
     assert found.dataset.y.tolist() == CLASSES[:2] + CLASSES[3:5] + CLASSES[6:]
-    assert mentions(said, "2 of 20 rows", "'b'", "line 4") and mentions(said, "n looks like", "counter")
+    assert mentions(said, "2 of 20 rows", "'b'", "line 4") and mentions(said, "n is a row counter")
     lines[7:10] = ["6,0,,1", "7,0,,0", "8,0,,2"]
     assert mentions(refusal(tmp_path, {"t.csv": "\n".join(lines)}), "'b'", "no value")
 

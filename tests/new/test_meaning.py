@@ -80,7 +80,7 @@ def test_all_readers_find_the_clock_and_the_sensors_by_any_names(seed):
     assert np.allclose(samples.x, wanted)
 
     found = experiment_on("in/log.csv")
-    assert mentions(found.notes, f"{clock} looks like", "left out", "data.features")
+    assert mentions(found.notes, f"{clock} ", "counter, and is left out", "data.features")
     if sensor in ("timestamp", "uptime"):
         found = experiment_on("in/log.csv", features=tuple(sensors))
     assert np.allclose(found.x, wanted)

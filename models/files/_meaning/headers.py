@@ -14,8 +14,8 @@ OWNER_NAME: Final = re.compile(
     rf"({_NUMBER})?|(sensor|station|client){_NUMBER}|mac([ _]?address)?"
 )
 ID_NAME: Final = re.compile(
-    rf"(?i)(.*[ _])?id|(?-i:.*[a-z]I[dD])|(session|recording|trial|take|run|experiment|repetition|file)({_NUMBER})?"
-    rf"|(serial|specimen|barcode)({_NUMBER})?|s/?n"
+    r"(?i)(.*[ _])?(id|tag)|(?-i:.*[a-z]I[dD])|s/?n"
+    rf"|(session|recording|trial|take|run|experiment|repetition|file|serial|specimen|barcode)({_NUMBER})?"
 )
 CLASS_NAME: Final = re.compile(r"(?i)labels?|class(es)?|target|category")
 # These two count only in recordings. In a table of samples, `window` and `state` may well be switches.

@@ -13,7 +13,7 @@ from gossamer.errors import RunError
 from gossamer.models.files._dates import is_moment
 from gossamer.models.files._findings import LeftOut
 from gossamer.models.files._meaning import headers
-from gossamer.models.files._meaning.clocks import ROWS_MIN, Series, counts_rows
+from gossamer.models.files._meaning.clocks import ROWS_MIN, Series
 from gossamer.models.files._meaning.evidence import are_rare
 from gossamer.models.files._numerals import MISSING, is_number
 from gossamer.models.files._raw import WORDS, Raw, bare, folded, meant
@@ -113,7 +113,7 @@ def _why_no_feature(column: Series, is_first: bool, y: NDArray[np.uint8] | None)
     if is_whole and (kind := kind_of_id(column.name, is_recording=False)):
         return kind
     if column.is_clock():
-        return COUNTER if counts_rows(column.values) and column.times() is None else CLOCK
+        return COUNTER if column.times(is_feature=False) is None and np.ptp(column.values) else CLOCK
     if column.is_shuffled_clock():
         return SHUFFLED_CLOCK
     if is_whole and column.is_row_number(is_first):
