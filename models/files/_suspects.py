@@ -74,7 +74,7 @@ def suspects(raw: Raw, rows: Specimens, columns: list[Specimens], has_files: boo
     # The readings of a log repeat because they change slowly, and the points of a grid recur in new data.
     if is_timed or (raw.x.shape[1] <= TABLE_WIDTH_MAX and _is_grid(raw.x[:_ROWS_GLANCED])):
         return
-    yield from (one for one in _in_values(raw, rows) if one.specimens.count >= SPECIMENS_MIN)
+    yield from (one for one in _in_values(raw, rows) if SPECIMENS_MIN <= one.specimens.count < len(raw.x))
     if raw.x.shape[1] <= TABLE_WIDTH_MAX:
         yield from islice(_clusters(raw.x, rows), 1)
 

@@ -15,6 +15,7 @@ from gossamer.models._error_codes import clip_codes
 TABLE_WIDTH_MAX: Final = 64  # Wider rows rather hold a picture or a signal than the readings of single sensors.
 _ROWS_MIN: Final = 50
 _PAIRS_MAX: Final = 2000
+_WIDE_PAIRS_MAX: Final = 200
 _ALIKE: Final = 0.25  # Neighbours are alike if their squared distance is below this fraction of the usual one.
 _STEP_MAX: Final = 2  # A spike counts no more than the usual squared distance in a standardized column.
 _FAIR: Final = 0.25  # The end of a log may hold this much more or less of a class than its share, and one row.
@@ -44,7 +45,7 @@ def has_alike_neighbours(x: NDArray[Any], sources: NDArray[np.int64], classes: N
     pairs = np.flatnonzero(kinds[1:] == kinds[:-1])
     if len(pairs) < _ROWS_MIN:
         return False
-    rows = pairs[:: max(1, len(pairs) // _PAIRS_MAX)]
+    rows = pairs[:: max(1, len(pairs) // (_PAIRS_MAX if x.shape[1] <= TABLE_WIDTH_MAX else _WIDE_PAIRS_MAX))]
     rows = rows[np.argsort(kinds[rows], kind="stable")]
     others = np.concatenate(
         [np.roll(own, len(own) // 3) for own in np.split(rows, np.flatnonzero(np.diff(kinds[rows])) + 1)]

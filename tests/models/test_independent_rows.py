@@ -13,7 +13,9 @@ from gossamer._fitting.from_data import data_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump, load_experiment
+from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._new.tables import deal, read_tables
+from gossamer.fleet._traces.sample_files import read_sample_files
 from gossamer.runs.watching import Terminal
 from tests.messages import mentions
 from tests.new.test_guesses import write
@@ -249,6 +251,12 @@ def test_the_points_of_a_grid_are_no_specimens():
     assert job().test_rows == "a random 20 %"
 
 
+def test_close_readings_without_a_gap_around_them_are_no_clusters():
+    x = RANDOM.uniform(0, 1, 400).round(7)
+    write("t.csv", "a,label", x, (40 * x).astype(int) % 2)
+    assert job(width=1).test_rows == "a random 20 %"
+
+
 def test_interleaved_logs_are_alike_too():
     x = np.stack([DRIFT[:200], DRIFT[200:][::-1] + 50], axis=1).reshape(400, 3)
     write("t.csv", "a,b,c,node,label", x, np.tile(["A", "B"], 200), ROW // 40 % 2)
@@ -301,6 +309,7 @@ def test_nodes_keep_their_own_files_and_a_refusal_says_why_a_node_has_no_person(
     for person in range(40):
         write(f"in/{person}.csv", "a,b,c,label", TRAITS[person == PERSON], [person % 2] * 10)
     assert by_run(TRAITS, file="in/*.csv", partition="groups", nodes=40).which == "a random 20 %"
+    assert by_run(TRAITS, file="in/*.csv", hold_out="last").which == "the last 20 % in each file"
     write("t.csv", "a,b,c,patient,label", TRAITS, NAMES, PERSON % 2)
     assert not shared(by_run(TRAITS, partition="groups", group="patient", nodes=32), PERSON)
     with pytest.raises(GossamerError, match=r'8 of the 40 specimens.*data\.hold_out = "random"'):
@@ -394,6 +403,20 @@ def test_what_gives_the_class_away_is_no_feature(command, name):
     write("t.csv", f"a,b,c,{name},label", NOISE[order], SERIALS[name][order], (ROW // 200)[order])
     parts = command(NOISE)
     assert 75 < len(parts.tested) < 85 and min(parts.tested) < 100
+
+
+@pytest.mark.parametrize("shape", [(2, 2), (65,)])
+def test_an_element_of_a_picture_or_a_signal_is_no_id(shape):
+    x = RANDOM.normal(size=(400, np.prod(shape)))
+    x[:, 0] = ROW
+    np.savez("t.npz", x=x.reshape(400, *shape), y=COIN)
+    assert job(width=x.shape[1], file="t.npz").test_x.shape == (80, x.shape[1])
+
+
+def test_a_fleet_keeps_the_columns_that_its_file_counts():
+    write("data/t.csv", "row,a,sweep,label", ROW, NOISE[:, 0], 5 * ROW, COIN)
+    Path("f.toml").write_text('name = "f"\n[fleet]\nclasses = ["0", "1"]\nfeatures = 2\nscaling = "data"\n')
+    assert read_sample_files(load_fleet("f.toml"), Path("data"), None).channels == ("a", "sweep")
 
 
 def test_no_error_advises_a_width_with_an_id():
