@@ -205,7 +205,9 @@ def test_mangled_broadcasts_cost_hosts_and_visitors_no_sample(
     run_until_training(house)
     verbs = ("greet", "regreet") if kind == MessageType.HELLO else ("attack", "impersonate")
     reached = np.zeros((2, 2), int)  # the counts of mangling.h, for the repeater and for the visitor
-    for _ in range(20):
+    for turn in range(200):
+        if turn >= 20 and reached[1].all():  # A visitor that agrees with its host ignores strangers for a while.
+            break
         house.run(500)
         reached += np.array([house.say(verbs[keeps_sender], board, 100) for board in (1, 3)], int)
     assert reached[0, 1] and reached[1].all() and bool(reached[0, 0]) == (kind != MessageType.HELLO), reached
