@@ -58,6 +58,15 @@ def kept_job(path: Path, experiment: Experiment) -> Job:
         raise RunError("is damaged", str(path), "restore it, or delete it to use the run's data instead") from error
 
 
+def has_kept_samples(path: Path, experiment: Experiment) -> bool:
+    """Tell whether such a file exists, and an experiment's data give its samples today. Raises GossamerError."""
+    if not path.exists():
+        return False
+    then, now = kept_job(path, experiment), _with_few_samples(job_of(experiment, deal(experiment)))
+    arrays = ((job.test_x, job.test_y, *job.shards[0]) for job in (then, now))
+    return all(map(np.array_equal, *arrays, strict=True))
+
+
 def _with_few_samples(job: Job) -> Job:
     least, most = _SAMPLES
     count = min(most, max(least, _SAMPLES_BYTES // sum(array[:1].nbytes for array in (job.test_x, job.test_y))))

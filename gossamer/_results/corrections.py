@@ -38,6 +38,7 @@ class Correction(NamedTuple):
     fault: str
     affects: Callable[[Computed], object]
     changes_samples: bool = False  # The data may now give other features, classes or scaling than the weights expect.
+    only_samples: bool = False  # Nothing else has changed, so a run whose data give the same samples can be resumed.
 
 
 def _is_free(run: Computed) -> bool:
@@ -170,9 +171,10 @@ CORRECTIONS: Final = (
     ),
     Correction(
         16,
-        "IDs and clocks could be features, an error code could spoil the scaling, and related rows could be tested",
+        "IDs and clocks could be features, an error code could spoil the scaling, and a log's end could be misjudged",
         lambda run: run.experiment.data.has_rows,
         changes_samples=True,
+        only_samples=True,
     ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from gossamer._results.corrections import named
-from gossamer._results.recorded import WEIGHTS, corrections_of, is_current
+from gossamer._results.recorded import MODEL, WEIGHTS, corrections_of, is_current
 from gossamer._system import quoted
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
@@ -23,6 +23,8 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
     """
     if is_current(folder) or not (corrections := corrections_of(run := read_run(folder))):
         return
+    if all(one.only_samples for one in corrections) and _has_same_samples(run):
+        return
     what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
     overrides = (*_repriced(file, overrides), *_enforcing_limits(run))
     if _provide_weights(run):
@@ -32,6 +34,15 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
         how = "it keeps no weights of its last round, so start a new run"
     sets = "".join(f" --set {quoted(text)}" for text in overrides)
     raise RunError(what, str(folder), f"{how}: gossamer run {quoted(file)} {place}{sets}")
+
+
+def _has_same_samples(run: Run) -> bool:
+    """Tell whether a run's data still give the samples that it began with."""
+    from gossamer.models._kept import has_kept_samples
+
+    with suppress(GossamerError):
+        return has_kept_samples(run.folder / MODEL, run.experiment)
+    return False
 
 
 def _repriced(file: Path, given: tuple[str, ...]) -> tuple[str, ...]:

@@ -211,6 +211,25 @@ def test_runs_and_studies_of_recent_releases_go_on(release, capsys):
         assert {trial.experiment.policy.max_norm for trial in ended.ending.study.trials} == {limit}
 
 
+@pytest.mark.long
+def test_a_run_on_a_table_goes_on_only_with_the_same_samples(capsys: pytest.CaptureFixture[str]) -> None:
+    """The log keeps its random test rows. The other table has an error code, which no longer widens its scaling."""
+    x = np.random.default_rng(1).normal(size=(200, 2)).cumsum(axis=0)
+    tables = {"log": x, "code": np.where(np.arange(200)[:, None] % 50, x, -9999)}
+    commands = {}
+    for name, features in tables.items():
+        np.savetxt(f"{name}.csv", np.c_[features, x.sum(axis=1)], delimiter=",", header="a,b,label", comments="")
+        commands[name] = ["run", "tiny.toml", *(f"--set={one}" for one in (*REGRESSION, f"data.file={name}.csv"))]
+    begun = [[*words, f"--out={name}", "--set=experiment.rounds=2"] for name, words in commands.items()]
+    begun.append([*commands["log"], "--out=whole"])
+    run_released("d44d9a58", f"from gossamer.cli import main\nassert not any(map(main, {begun}))")
+    assert main([*commands["log"], "--out=log", "--resume"]) == 0
+    assert np.array_equal(gs.load("log").tensor_crcs, gs.load("whole").tensor_crcs)
+    capsys.readouterr()
+    assert main([*commands["code"], "--out=code", "--resume"]) == 2
+    assert mentions(capsys.readouterr().err, "cannot be resumed", "error code")
+
+
 def _as_toml(override: str) -> str:
     key, _, value = override.partition("=")
     return f'"{key}" = {value if value.isdigit() or value == "true" else json.dumps(value)}'
