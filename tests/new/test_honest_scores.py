@@ -238,13 +238,17 @@ def test_a_damaged_record_has_no_scores(stored):
 
 @pytest.mark.long
 def test_a_project_repeats_the_warning_of_its_run_until_its_advice_is_followed(capsys):
-    write_log(LOGS["class by class"][0])
-    for name, options in ("first", []), ("second", ["--set", "data.hold_out=last"]):
+    y = np.arange(300) % 3
+    write(
+        "data/log.csv", "a,b,remark,label", np.random.default_rng(1).normal(size=(300, 2)) + y[:, None], ["x"] * 300, y
+    )
+    Path("log.toml").write_text(EXPERIMENT.replace(', features = ["a", "b"]', "") % 3)
+    for name, options in ("first", []), ("second", ["--set", 'data.features=["a", "b"]']):
         assert main(["run", "log.toml", "--out", f"{name}-run", *options]) == 0
         assert "same class" not in capsys.readouterr().err
         assert main(["new", name, "--from", "arduino", f"{name}-run"]) == 0
         for text in capsys.readouterr().out, Path(name, "README.md").read_text():
-            assert ("order of time" in text) == (name == "first")
+            assert ("remark" in text) == (name == "first")
 
 
 @pytest.mark.long

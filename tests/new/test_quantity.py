@@ -111,7 +111,8 @@ def repeated(points, values, times=4, noise=1.0):
     random = np.random.RandomState(1)
     order = random.permutation(np.repeat(np.arange(len(values)), times))
     x = points[order] + noise * random.randn(len(order), points.shape[1])
-    return read_tables([write("t.csv", [*"abcdef"[: x.shape[1]], "level"], x.round(2), values[order])], "level")
+    table = write("t.csv", [*"abcdef"[: x.shape[1]], "level"], x.round(2), values[order])
+    return read_tables([table], "level", hold_out="random")
 
 
 @pytest.mark.long(after=1)

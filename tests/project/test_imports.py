@@ -118,6 +118,8 @@ PACKAGES = {
     "models.files._meaning.kinds": "numpy sklearn",
     "models.files._parquet": "numpy pyarrow",
     "models.files._pictures": "PIL numpy",
+    "models.files._specimens": "numpy sklearn",
+    "models.files._suspects": "numpy scipy",
     "twin_emu": "numpy",
     "twin_emu._checks.board_check": "",
     "twin_emu._clusters._manifest_image": "",

@@ -11,6 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossamer._results import corrections
 from gossamer.cli import main
 
 # Each node has 100 samples. For 50 steps at the rate 0.2 and the noise 2, Opacus 1.6.0 gives this epsilon.
@@ -59,7 +60,7 @@ def test_a_run_states_its_guarantee(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.long
-def test_a_study_states_the_guarantee_of_each_case(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_study_states_the_guarantee_of_each_case(capsys: pytest.CaptureFixture[str], monkeypatch) -> None:
     command = ["study", "s.toml", "--out", "out", "--jobs", "1", "--json"]
     assert main(command) == 0
     capsys.readouterr()
@@ -67,6 +68,8 @@ def test_a_study_states_the_guarantee_of_each_case(capsys: pytest.CaptureFixture
         with np.load(path) as arrays:
             older = {name: arrays[name] for name in arrays if name != "guarantee"} | {"reading": 7}
         np.savez(path, **older)
+    # The correction of tables would have all of them run again.
+    monkeypatch.setattr(corrections, "CORRECTIONS", [one for one in corrections.CORRECTIONS if not one.only_samples])
     for cached in 2, 4:
         assert main(command) == 0
         printed = capsys.readouterr()

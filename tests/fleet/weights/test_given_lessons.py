@@ -216,7 +216,9 @@ def test_a_folder_without_outlines_gains_them_and_its_boards_keep_their_weights(
 ) -> None:
     train()
     record = Path("run/experiment.toml")  # That release lacks some of the options that a record states today.
-    record.write_text(re.sub(r"(?m)^(return_s|log_mib) = .*\n", "", record.read_text()))
+    record.write_text(
+        re.sub(r"(?m)^(return_s|log_mib) = .*\n", "", record.read_text()).replace('hold_out = "auto"\n', "")
+    )
     build = ["fleet", "build", "f.toml", "-o", "out"]
     program = f"import gossamer.cli as cli; assert 'released' in cli.__file__; raise SystemExit(cli.main({build}))"
     run_released(BEFORE_PROTECTION, program)
