@@ -91,7 +91,7 @@ def _in_values(raw: Raw, rows: Specimens) -> Iterator[Suspect]:
     columns = series_of(raw) if raw.x.shape[1] <= TABLE_WIDTH_MAX else []
     if columns:
         sums = sum(column.values * np.sqrt(place + 1.5) for place, column in enumerate(columns))
-        yield Suspect(replace(rows, noun="different samples", ids=_ranks(sums)), raw.x)
+        yield Suspect(replace(rows, noun="different samples", ids=_ranks(np.asarray(sums))), raw.x)
     yield from islice(_in_features(raw, rows, columns), _SUSPECTS_MAX)
     if not rows.has_classes:
         yield Suspect(replace(rows, noun="values of the target", ids=_ranks(rows.values)), raw.x)
@@ -132,5 +132,5 @@ def _clusters(x: NDArray[Any], rows: Specimens) -> Iterator[Suspect]:
             yield Suspect(found, x[some], doubt="the rows form tight clusters, as repeated specimens do")
 
 
-def _ranks(values: Any) -> NDArray[np.int64]:
+def _ranks(values: NDArray[Any]) -> NDArray[np.int64]:
     return np.unique(values, return_inverse=True)[1]
