@@ -24,8 +24,9 @@ _ROWS_CLUSTERED: Final = 1500
 # Rows within so many times the usual distance to the nearest row form a cluster.
 # The more features there are, the less distances vary.
 _LINK_STEPS: Final = (10, 5, 3.5, 2.5, 1.7)
+_LINKED_ROWS_MIN: Final = 4  # With fewer neighbours within reach, chance leaves gaps between any rows.
 _ROUNDING: Final = 1e-9
-_TWINS_MAX: Final = 0.5  # per row
+_TWINS_MAX: Final = 0.5  # In a grid, chance gives a row more equal ones than this.
 _GAP_LINKS: Final = 1.4  # Clusters are distinct if they lie so many times that reach apart,
 _BLURRED_MAX: Final = 0.4  # apart from this share of their rows.
 _SPARSE: Final = 10  # Tags lie so far apart on average, unlike ages or counts.
@@ -120,6 +121,8 @@ def _clusters(x: NDArray[Any], rows: Specimens) -> Iterator[Suspect]:
     np.fill_diagonal(distances, np.inf)
     nearest = np.median(distances.min(axis=1))
     for steps in _LINK_STEPS if nearest > _ROUNDING else ():
+        if steps ** x.shape[1] < _LINKED_ROWS_MIN:
+            break
         reach = steps**2 * nearest
         # Around a row of a distinct cluster lies an empty shell.
         if np.mean(((distances > reach) & (distances <= _GAP_LINKS**2 * reach)).any(axis=1)) > _BLURRED_MAX:

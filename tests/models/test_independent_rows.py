@@ -35,6 +35,7 @@ MOMENTS = [datetime(2026, 3, 1) + timedelta(hours=5 * row) for row in range(400)
 @pytest.fixture(autouse=True)
 def _elsewhere(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    RANDOM.bit_generator.state = np.random.default_rng(5).bit_generator.state  # No test depends on those before it.
 
 
 class Parts(NamedTuple):
@@ -251,8 +252,9 @@ def test_the_points_of_a_grid_are_no_specimens():
     assert job().test_rows == "a random 20 %"
 
 
-def test_close_readings_without_a_gap_around_them_are_no_clusters():
-    x = RANDOM.uniform(0, 1, 400).round(7)
+@pytest.mark.parametrize("seed", range(6))
+def test_close_readings_without_a_gap_around_them_are_no_clusters(seed):
+    x = np.random.default_rng(seed).uniform(0, 1, 400).round(7)
     write("t.csv", "a,label", x, (40 * x).astype(int) % 2)
     assert job(width=1).test_rows == "a random 20 %"
 
