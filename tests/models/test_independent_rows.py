@@ -228,9 +228,10 @@ def test_numbered_persons_are_found_beside_a_noisy_target():
 
 @every_command
 @pytest.mark.parametrize(("count", "column", "said"), [(6, "cow", "6 specimens in cow"), (40, "", "tight clusters")])
-def test_repetitions_that_may_recur_in_new_data_are_refused(command, count, column, said):
+@pytest.mark.parametrize("noise", [0.05, 0.002])
+def test_repetitions_that_may_recur_in_new_data_are_refused(command, count, column, said, noise):
     centres = np.eye(6)[PERSON % 6] @ RANDOM.normal(size=(6, 8)) if column else RANDOM.normal(size=(40, 8))[PERSON]
-    x = (centres + RANDOM.normal(0, 0.05, (400, 8))).round(5)
+    x = (centres + RANDOM.normal(0, noise, (400, 8))).round(5)
     names = np.char.add("n", (PERSON % count if column else ROW).astype(str))
     write("t.csv", f"a,b,c,d,e,f,g,h,{column or 'remark'},label", x, names, PERSON % 2)
     with pytest.raises(GossamerError, match=f"{said}.*specimen.*random"):
