@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Column, Dataset, HoldOut, frozen
+from gossamer.models._scaling import FLOAT32_MAX
 from gossamer.models.files._features import why_no_features, without_features
 from gossamer.models.files._findings import Findings, LabelKind, UnreadableError
 from gossamer.models.files._independent import Purpose, Rows, choose_test_rows, logs_of
@@ -22,7 +23,6 @@ from gossamer.models.files._scaled import scale_features
 from gossamer.models.files._targets import read_targets
 from gossamer.spec._tasks import TaskDefinition
 
-_FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
 _CLASSES_SHOWN: Final = 10
 _PARTS: Final = {"train": False, "test": True, 0: False, 1: True, "0": False, "1": True}
 
@@ -64,7 +64,7 @@ def check(
     trained = logs if given is None else np.where(given, -1, logs)
     reasons = why_no_features(raw, trained, None if task or findings else y, findings, inputs)
     raw = without_features(raw, reasons, findings, is_private)
-    rows = Rows(raw, data, y if targets is None else targets[:, 0], task is None, groups)
+    rows = Rows(raw, data, y if targets is None else targets[:, 0], task is None, groups, logs)
     tests = choose_test_rows(rows, given, purpose, findings, is_private)
     raw = without_features(raw, tests.numbering, findings, is_private)
     x, test = raw.x, tests.test
@@ -115,11 +115,11 @@ def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
 
 def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     """Return the features with 0 where there is no finite float32, and note where that is."""
-    if raw.x.dtype == np.uint8 or -_FLOAT32_MAX <= raw.x.min(initial=0) <= raw.x.max(initial=0) <= _FLOAT32_MAX:
+    if raw.x.dtype == np.uint8 or -FLOAT32_MAX <= raw.x.min(initial=0) <= raw.x.max(initial=0) <= FLOAT32_MAX:
         return raw.x
     missing = np.isnan(raw.x)
     infinite = np.isinf(raw.x)
-    large = ~infinite & (np.abs(raw.x) > _FLOAT32_MAX)
+    large = ~infinite & (np.abs(raw.x) > FLOAT32_MAX)
     or_column = findings.remedies.or_name_features if raw.guessed and not raw.axes else ""
     for wrong, what, mend in (
         (missing, "no value", f"fill in or leave out these samples{or_column}"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from functools import cache
 from typing import Any, Final, Self
 
 import numpy as np
@@ -41,13 +42,14 @@ class Purpose:
 
 @dataclass(frozen=True, eq=False)
 class Rows:
-    """A table's samples. `values` has their classes or first targets."""
+    """A table's samples. `values` has their classes or first targets, and `logs` is from `logs_of`."""
 
     raw: Raw
     data: DataSection
     values: NDArray[Any]
     has_classes: bool
     groups: NDArray[np.int64] | None
+    logs: NDArray[np.int64]
 
     @property
     def classes(self) -> NDArray[np.int64]:
@@ -56,7 +58,7 @@ class Rows:
 
     def as_log(self) -> Log:
         """Return the rows as a log, which is in the order of the files unless it has a clock."""
-        logs = logs_of(self.raw, self.data, self.groups)
+        logs = self.logs
         whose = "" if logs.min() == logs.max() else f" in each {'group' if self.data.owners else 'file'}"
         return Log(self.classes, logs, whose, find_times(self.raw, logs), window_span(self.raw.x))
 
@@ -167,15 +169,21 @@ def _find_specimens(rows: Rows, log: Log, purpose: Purpose) -> tuple[Suspect | N
         has_alike_neighbours(raw.x, own, rows.classes) for own in (log.sources, *owners)
     )
     has_files = raw.files is not None and not (purpose.keeps_groups and data.is_by_file)
-    end = log.hold_out(np.ones(len(raw.x), np.bool_), _PROBED, 0).held if log.is_timed else None
+
+    @cache
+    def usual_test(count: int) -> Mask:
+        """Mark the rows that would be tested without specimens. A suspect may have only some of a table's rows."""
+        if log.is_timed:
+            return log.hold_out(np.ones(count, np.bool_), _PROBED, 0).held
+        return np.isin(np.arange(count), partition.split(0, count, _PROBED)[0])
+
     for suspect in suspects(raw, unnumbered, columns, has_files, log.is_timed):
-        found, count = suspect.specimens, len(suspect.x)
+        found = suspect.specimens
         # Specimens explain alike neighbours only if their rows stand together.
         explains = found.count == np.count_nonzero(np.diff(found.ids)) + 1
         if is_alike and explains and found.kind and found.count >= 1 / _PROBED:
             return suspect, is_alike
-        is_test = np.isin(np.arange(count), partition.split(0, count, _PROBED)[0]) if end is None else end
-        if (found.kind or explains or not is_alike) and found.flatter(suspect.x, is_test):
+        if (found.kind or explains or not is_alike) and found.flatter(suspect.x, usual_test(len(suspect.x))):
             return suspect, is_alike
     return None, is_alike
 

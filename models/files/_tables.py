@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Confirmation
+from gossamer.models._scaling import FLOAT32_MAX
 from gossamer.models.files._check import is_test_part
 from gossamer.models.files._features import series_of
 from gossamer.models.files._findings import Findings, UnreadableError
@@ -93,7 +94,7 @@ def _read_labelled(contents: Sequence[bytes], data: DataSection, findings: Findi
 def _summary(raw: Raw, files: int, trusts_names: bool) -> Summary | None:
     """Summarize the sensors of each file, unless one has too few rows or unusable values."""
     counts = np.bincount(raw.file_numbers, minlength=files)
-    if raw.nested or counts.min() < 2 or not (np.abs(raw.x) <= np.finfo(np.float32).max).all():
+    if raw.nested or counts.min() < 2 or not (np.abs(raw.x) <= FLOAT32_MAX).all():
         return None
     x = raw.x[:, [not column.is_clock() for column in series_of(raw)]].astype(np.float64)
     return Summary([[rows] for rows in np.split(x, counts.cumsum()[:-1])], False, trusts_names)

@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.models._error_codes import error_codes
+from gossamer.models._scaling import FLOAT32_MAX
 from gossamer.models.files._findings import Findings, LabelKind, UnreadableError
 from gossamer.models.files._labels import CLASSES_MAX, SINGLES_MAX, label_numbers
 from gossamer.models.files._test_rows import comparable, places_of
@@ -82,8 +83,8 @@ class _Validation:
         numbered = np.flatnonzero(~np.isnan(values))
         groups = [rows[:: -(-len(rows) // _ROWS_PER_VALUE)] for rows in places_of(values[numbered])]
         kept = numbered[np.concatenate(groups)]
-        largest = np.finfo(np.float32).max  # Greater features are refused later.
-        self._x = comparable(np.nan_to_num(x[kept].astype(np.float64)).clip(-largest, largest))
+        # Greater features are refused later.
+        self._x = comparable(np.nan_to_num(x[kept].astype(np.float64)).clip(-FLOAT32_MAX, FLOAT32_MAX))
         self._values = values[kept]
         self._held, self._ranks = np.unique(self._values, return_inverse=True)
 

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import Problem
+from gossamer.models._scaling import FLOAT32_MAX
 from gossamer.models.files._meaning.headers import split_unit, words_of
 
 _ACCELEROMETER: Final = re.compile(r"a[xyz]|.*acc.*")
@@ -66,7 +67,7 @@ def _sensors(columns: Sequence[str]) -> Iterator[tuple[list[int], bool]]:
 
 def _gravity(x: NDArray[np.float64]) -> tuple[float, float] | None:
     """Return the length of the mean of readings [n, 3] and their median length, if they have a steady level."""
-    x = x[(np.abs(x) <= np.finfo(np.float32).max).all(axis=1)]
+    x = x[(np.abs(x) <= FLOAT32_MAX).all(axis=1)]
     if not len(x):
         return None
     # The extremes may be error codes.
