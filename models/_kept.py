@@ -10,16 +10,16 @@ import json
 import zipfile
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gossamer._util.formats import check_format
 from gossamer._util.interface import Interface
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
+from gossamer.models.partition import evenly_spaced
 from gossamer.models.prepare import deal, job_of
 
 _FORMAT: Final = 2  # Format 1 is the same without limits in the interface, and is written if there are none.
@@ -70,19 +70,14 @@ def has_kept_samples(path: Path, experiment: Experiment) -> bool:
 def _with_few_samples(job: Job) -> Job:
     least, most = _SAMPLES
     count = min(most, max(least, _SAMPLES_BYTES // sum(array[:1].nbytes for array in (job.test_x, job.test_y))))
-    tested = _evenly(len(job.test_y), count)
+    tested = evenly_spaced(len(job.test_y), count)
     test_x, test_y = job.test_x[tested], job.test_y[tested]
     if job.privacy is not None:  # The file is passed on with the weights, so it holds no private sample.
         return replace(job, shards=[(test_x, test_y)], test_x=test_x, test_y=test_y)
     sizes = [len(y) for _, y in job.shards]
-    chosen = _evenly(sum(sizes), count)
+    chosen = evenly_spaced(sum(sizes), count)
     firsts = np.cumsum([0, *sizes])
     rows = np.split(chosen, np.searchsorted(chosen, firsts[1:-1]))
     parts = [(x[own - first], y[own - first]) for (x, y), own, first in zip(job.shards, rows, firsts, strict=False)]
     shard = np.concatenate([x for x, _ in parts]), np.concatenate([y for _, y in parts])
     return replace(job, shards=[shard], test_x=test_x, test_y=test_y)
-
-
-def _evenly(total: int, most: int) -> NDArray[Any]:
-    count = min(total, most)
-    return np.arange(count) * total // count

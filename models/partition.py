@@ -54,6 +54,12 @@ def in_random_order(seed: int, tests: Indices) -> Indices:
     return _shuffled(seed, _Purpose.TEST, 0, tests)
 
 
+def evenly_spaced(total: int, most: int) -> Indices:
+    """Return at most so many of the indices below `total`, at even distances."""
+    count = min(total, most)
+    return np.arange(count) * total // max(1, count)
+
+
 def validation_count(samples: int, tests: int) -> int:
     """Return how many of the samples take the place of the test samples: as many as those, but at most half."""
     return min(tests, samples // 2)

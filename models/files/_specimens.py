@@ -100,8 +100,8 @@ class Specimens:
         seen_share = float(is_trained[self.ids[is_test]].mean())
         if seen_share < _SEEN_MIN:
             return False
-        is_compared = np.isin(self.ids, thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
-        trained, tests = (thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
+        is_compared = np.isin(self.ids, _thinned(np.unique(self.ids[is_test & is_trained[self.ids]]), _COMPARED_MAX))
+        trained, tests = (_thinned(np.flatnonzero(is_compared & own), _ROWS_MAX) for own in (~is_test, is_test))
         folds = self._folds(trained)
         tests = tests[folds[tests] >= 0]
         if len(np.unique(self.ids[tests])) < _PER_CLASS_MIN:
@@ -193,6 +193,5 @@ def squared_distances(x: _Floats, others: _Floats) -> _Floats:
     return np.asarray(np.square(x).sum(axis=1)[:, None] + np.square(others).sum(axis=1) - 2 * x @ others.T)
 
 
-def thinned(values: NDArray[Any], most: int) -> NDArray[Any]:
-    """Keep at most so many values, at even distances."""
-    return values if len(values) <= most else values[np.arange(most) * len(values) // most]
+def _thinned(values: NDArray[Any], most: int) -> NDArray[Any]:
+    return np.asarray(values[partition.evenly_spaced(len(values), most)])

@@ -15,8 +15,9 @@ from gossamer.models.files._features import series_of
 from gossamer.models.files._meaning import headers, roles
 from gossamer.models.files._meaning.clocks import Series
 from gossamer.models.files._raw import Raw
-from gossamer.models.files._specimens import SPECIMENS_MIN, Specimens, numbered, squared_distances, thinned
+from gossamer.models.files._specimens import SPECIMENS_MIN, Specimens, numbered, squared_distances
 from gossamer.models.files._test_rows import TABLE_WIDTH_MAX, comparable
+from gossamer.models.partition import evenly_spaced
 
 _SUSPECTS_MAX: Final = 3  # So many columns of each kind are tried, apart from those with a telling name.
 _ROWS_GLANCED: Final = 5000
@@ -115,7 +116,7 @@ def _in_features(raw: Raw, rows: Specimens, columns: list[Series]) -> Iterator[S
 
 def _clusters(x: NDArray[Any], rows: Specimens) -> Iterator[Suspect]:
     """Yield some rows by their clusters, if those are tight and distinct, and each has one label."""
-    some = thinned(np.arange(len(x)), _ROWS_CLUSTERED)
+    some = evenly_spaced(len(x), _ROWS_CLUSTERED)
     inputs = comparable(x[some])
     distances = squared_distances(inputs, inputs)
     np.fill_diagonal(distances, np.inf)

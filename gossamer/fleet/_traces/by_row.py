@@ -23,6 +23,7 @@ from gossamer.fleet._config.front import FrontSection
 from gossamer.fleet._traces.board import Trace, trace_of
 from gossamer.fleet._traces.rows import MS_MAX, NOBODY, RELEASED, SPAN_ROWS, Rows, Spool, blank_rows
 from gossamer.models.files import Order, choose_tests, places_of
+from gossamer.models.partition import evenly_spaced
 
 _ROW_MS_MIN: Final = 100  # A board needs time to store a sample.
 SETTLE_MS: Final = 50_000  # The last burst usually ends within this time after the last lesson.
@@ -112,7 +113,7 @@ def deal_rows(
     for number in range(options.untaught if taught else options.boards):
         names.append(f"untaught-{number + 1}" if teachers else str(number))
         taught[Path(where) / names[-1]] = tests[:0]
-    asked = tests[_evenly(len(tests), _TESTS_MAX)]
+    asked = tests[evenly_spaced(len(tests), _TESTS_MAX)]
     asked["truth"], asked["said"] = asked["said"], NOBODY
     row_ticks, most = _row_ticks(front), max(map(len, taught.values()))
     first_test = most * row_ticks + settle_ms * front.rate_hz // 1000
@@ -145,12 +146,9 @@ def _names(paths: Sequence[Path]) -> list[str]:
 
 
 def _at_most(labels: NDArray[np.uint8], count: int) -> _I64:
-    return np.sort(np.concatenate([np.arange(0), *(rows[_evenly(len(rows), count)] for rows in places_of(labels))]))
-
-
-def _evenly(total: int, most: int) -> _I64:
-    count = min(total, most)
-    return np.arange(count) * total // max(1, count)
+    return np.sort(
+        np.concatenate([np.arange(0), *(rows[evenly_spaced(len(rows), count)] for rows in places_of(labels))])
+    )
 
 
 def _row_ticks(front: FrontSection) -> int:
