@@ -3,6 +3,7 @@
 #include "exchange/gs_fifo.h"
 #include "exchange/gs_frugal.h"
 #include "gs_lean.h"
+#include "gs_lender.h"
 #include "gs_memory_internal.h"
 #include "methods/gs_policy.h"
 #include "methods/gs_robust.h"
@@ -190,6 +191,9 @@ void gs_memory_lay_out(gs_node_t *node)
     at[0] = node->arena;
     for (uint32_t i = 0; i < PARTS; ++i) {
         at[i + 1] = at[i] + taken(i, parts[i].bytes);
+#ifdef GS_SIMULATOR
+        at[i + 1] = gs_lender_of(node)->bench_at[i] == GS_LENDER_IN_ARENA ? at[i + 1] : at[i];
+#endif
     }
     (void)gs_memory_place_fast(parts, node->port.fast, node->port.fast_bytes, at);
     node->arena = at[PART_STATE];
@@ -224,6 +228,9 @@ void gs_memory_lay_out(gs_node_t *node)
     gs_reassembly_init(&node->reassembly, (gs_place_t *)(void *)at[PART_REASSEMBLY],
                        at[PART_REASSEMBLY] + reassembly_places(config, facts) * aligned(sizeof(gs_place_t)),
                        reassembly_bytes(config, facts), reassembly_places(config, facts));
+#ifdef GS_SIMULATOR
+    gs_lender_use_bench(gs_lender_of(node), gs_lender_of(node)->first_bench);
+#endif
 }
 /* --- checkpoints (SPEC.md 12) ----------------------------------------------------------------------------------- */
 
@@ -310,7 +317,7 @@ void gs_memory_first_weights(gs_node_t *node)
    are mostly lent there (gs_lend.h), and a place is written before it is read. */
 static void clear_state(const gs_node_t *node)
 {
-#ifdef GS_LAZY_FIFO
+#ifdef GS_SIMULATOR
     if (!gs_config_is_frugal(&node->config)) {
         uint8_t *behind = (uint8_t *)node->peers;
         memset(node->arena, 0, (size_t)(node->fifo - node->arena));

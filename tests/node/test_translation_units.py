@@ -96,7 +96,7 @@ def test_the_simulator_host_processes_boards_and_sizes_share_their_objects(calls
     assert not sizes.keys() & {"gs_config.c", "gs_fleet.c", "gs_bursts.c", "gs_sense.c", "gs_typed.c"}
     assert sizes["gs_memory.c"] == sizes["gs_nn.c"] == sizes["gs_rehearsal.c"] == "-O0"
     _plan._library.__wrapped__()
-    assert set(calls.levels()) == {"gs_native.c", "gs_native_mail.c", "gs_native_work.c"}
+    assert set(calls.levels()) == {source.name for source in FIRMWARE.glob("port/native/*.c")}
 
 
 @needs_shell

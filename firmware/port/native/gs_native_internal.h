@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "gs_aligned.h"
+#include "gs_lender.h"
 #include "gs_native.h"
-#include "gs_node_internal.h"
 
 #define GS_NATIVE_ALIGNMENT GS_ALIGNED_BYTES /* a cache line: nodes of different threads share none */
 
@@ -24,9 +24,12 @@ typedef struct {
 } gs_native_message_t;
 
 struct gs_native {
-    gs_node_t node;
+    union {
+        gs_node_t node;
+        gs_lender_t lender;
+    };
     void *arena;
-    size_t bench_bytes; /* what the node needs only while it works at one question: from `start` up to `shard` */
+    size_t bench_bytes;
     const uint8_t **lent;
     gs_native_buffer_t sent; /* frames, each after its length */
     gs_native_outbox_t outbox;
@@ -34,12 +37,17 @@ struct gs_native {
     gs_native_buffer_t slots[2]; /* until WELCOME */
 };
 
+/* Round a size up to a multiple of the cache line. */
+static inline size_t gs_native_whole_lines(size_t bytes)
+{
+    return (bytes + GS_NATIVE_ALIGNMENT - 1) / GS_NATIVE_ALIGNMENT * GS_NATIVE_ALIGNMENT;
+}
+
 /* Room for `more` bytes at the end, or NULL. */
 static inline uint8_t *gs_native_extend(gs_native_buffer_t *buffer, size_t more)
 {
     if (buffer->len + more > buffer->capacity) {
-        const size_t capacity =
-            (2 * buffer->capacity + more + GS_NATIVE_ALIGNMENT - 1) / GS_NATIVE_ALIGNMENT * GS_NATIVE_ALIGNMENT;
+        const size_t capacity = gs_native_whole_lines(2 * buffer->capacity + more);
         uint8_t *bytes = gs_aligned_new(capacity);
         if (!bytes) {
             return NULL;
@@ -91,7 +99,18 @@ static inline void gs_native_work_off(gs_node_t *node)
     }
 }
 
-/* Release the memory that gs_native_serve keeps between its calls. Any thread may call this at any time. */
+/* Decide which of a new node's parts are on a bench, each at a cache line. Returns the bytes that remain for its arena. */
+size_t gs_native_plan_bench(gs_native_t *native, const gs_arena_part_t parts[PARTS], const gs_rules_t *rules);
+
+/* Let a bench hold at least `bytes`, which may discard its contents. Returns false if memory is short. */
+bool gs_native_fit_bench(gs_native_buffer_t *bench, size_t bytes);
+
+/* Let a node work on a bench, which grows if necessary. Call this before the node takes any frame or step. */
+void gs_native_use_bench(gs_native_t *native, gs_native_buffer_t *bench);
+
+/* Borrow a spare bench, or an empty one; return it; free all spare ones. Any thread may call these at any time. */
+gs_native_buffer_t gs_native_borrow_bench(void);
+void gs_native_return_bench(const gs_native_buffer_t *bench);
 void gs_native_free_spare_benches(void);
 
 #endif

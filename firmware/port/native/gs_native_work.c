@@ -44,65 +44,16 @@ static bool ask(const gs_native_work_t *work, size_t i)
            (work->type == GS_MESSAGE_COMMIT ? gs_round_is_committed(node) : node->sharing_done);
 }
 
-/* Let a node work elsewhere: `bench` has the place of the part that began at `from`. */
-static void move_to(gs_node_t *node, const uint8_t *from, uint8_t *bench)
-{
-    float **const floats[] = {&node->start, &node->gradient, &node->average, &node->scratch, &node->floats};
-    uint8_t **const bytes[] = {&node->message, &node->frame};
-    for (size_t i = 0; i < sizeof floats / sizeof *floats; ++i) {
-        *floats[i] = *floats[i] ? (float *)(void *)(bench + ((const uint8_t *)*floats[i] - from)) : NULL;
-    }
-    for (size_t i = 0; i < sizeof bytes / sizeof *bytes; ++i) {
-        *bytes[i] = bench + (*bytes[i] - from);
-    }
-}
-
-/* Whether a node can work at a bench: not if its parts have other sizes, nor if it needs them from one question to the next. */
-static bool fits_bench(const gs_native_t *native)
-{
-    const gs_rules_t *rules = native->node.port.rules;
-    return native->bench_bytes != 0 && !(rules && rules->policy.needs_start);
-}
-
-/* Ask at the bench that a thread has for all nodes, so that it stays in the cache. */
-static bool ask_at(uint8_t *bench, const gs_native_work_t *work, size_t i)
-{
-    gs_node_t *node = &work->nodes[work->asked[i]]->node;
-    uint8_t *own = (uint8_t *)node->start;
-    if (!bench || !fits_bench(work->nodes[work->asked[i]])) {
-        return ask(work, i);
-    }
-    move_to(node, own, bench);
-    const bool is_done = ask(work, i);
-    move_to(node, bench, own);
-    return is_done;
-}
-
 size_t gs_native_take(gs_native_t *native, const uint8_t *frame, size_t len, gs_native_buffer_t *bench, bool trusting)
 {
     gs_node_t *node = &native->node;
-    uint8_t *own = (uint8_t *)node->start;
-    uint8_t *shared = NULL;
-    if (fits_bench(native)) {
-        bench->len = 0;
-        shared = gs_native_extend_or_die(bench, native->bench_bytes);
-        move_to(node, own, shared);
-    }
+    gs_native_use_bench(native, bench);
     node->port.send_message = trusting ? gs_native_on_send_trusted : NULL;
     const bool is_trusted = trusting || (len > 1 && frame[1] < GS_DATA_TYPE_MIN);
     (void)(is_trusted ? gs_node_on_trusted_frame : gs_node_on_frame)(node, frame, len);
     gs_native_work_off(node);
-    if (shared) {
-        move_to(node, shared, own);
-    }
     gs_native_end_start(native);
     return native->sent.len;
-}
-
-void gs_native_free_bench(gs_native_buffer_t *bench)
-{
-    gs_aligned_free(bench->bytes);
-    *bench = (gs_native_buffer_t){0};
 }
 
 /* Whether a millisecond has gone by. */
@@ -114,7 +65,7 @@ static bool is_long(const struct timespec *since)
     return ns < 0 || ns > 1000000; /* clocks may be set back */
 }
 
-static bool serve(gs_native_work_t *work, size_t most, uint8_t *bench)
+static bool serve(gs_native_work_t *work, size_t most, gs_native_buffer_t *bench)
 {
     struct timespec since;
     timespec_get(&since, TIME_UTC);
@@ -123,72 +74,22 @@ static bool serve(gs_native_work_t *work, size_t most, uint8_t *bench)
         if (i >= work->count) {
             return false;
         }
+        gs_native_use_bench(work->nodes[work->asked[i]], bench);
         if (work->mail) {
             const int64_t *cuts = work->mail->cuts + work->asked[i];
             gs_native_deliver(work, work->mail->by_node + cuts[0], (size_t)(cuts[1] - cuts[0]));
         }
-        const bool is_done = ask_at(bench, work, i);
+        const bool is_done = ask(work, i);
         __atomic_store_n(&work->done[i], is_done, __ATOMIC_RELEASE);
     }
     return true;
 }
 
-/* Benches that no thread is using. An allocator would give a large one back to the operating system, and mapping its pages
-   again in every round takes as long as training in them. Each has its size in a line ahead of it. */
-#define SPARE_BENCHES 64u
-static uint8_t *spare_benches[SPARE_BENCHES];
-
-static uint8_t *take_spare(size_t i)
-{
-    const bool is_there = __atomic_load_n(&spare_benches[i], __ATOMIC_RELAXED) != NULL;
-    return is_there ? __atomic_exchange_n(&spare_benches[i], NULL, __ATOMIC_ACQUIRE) : NULL;
-}
-
-static uint8_t *take_bench(size_t bytes)
-{
-    for (size_t i = 0; i < SPARE_BENCHES; ++i) {
-        uint8_t *spare = take_spare(i);
-        if (spare && memcmp(spare, &bytes, sizeof bytes) == 0) {
-            return spare + GS_ALIGNED_BYTES;
-        }
-        gs_aligned_free(spare);
-    }
-    uint8_t *made = gs_aligned_new(GS_ALIGNED_BYTES + bytes);
-    if (!made) {
-        abort(); /* as where there is no room for what is sent */
-    }
-    memcpy(made, &bytes, sizeof bytes);
-    return made + GS_ALIGNED_BYTES;
-}
-
-static void keep_bench(uint8_t *bench)
-{
-    uint8_t *left = bench - GS_ALIGNED_BYTES;
-    for (size_t i = 0; left && i < SPARE_BENCHES; ++i) {
-        left = __atomic_exchange_n(&spare_benches[i], left, __ATOMIC_ACQ_REL);
-    }
-    gs_aligned_free(left);
-}
-
-void gs_native_free_spare_benches(void)
-{
-    for (size_t i = 0; i < SPARE_BENCHES; ++i) {
-        gs_aligned_free(take_spare(i));
-    }
-}
-
 bool gs_native_serve(gs_native_work_t *work, size_t most)
 {
-    if (work->count == 0) {
-        return false;
-    }
-    const size_t bytes = work->nodes[work->asked[0]]->bench_bytes; /* alike for all, or 0 */
-    if (bytes == 0) {
-        return serve(work, most, NULL);
-    }
-    uint8_t *bench = take_bench(bytes);
-    const bool more = serve(work, most, bench);
-    keep_bench(bench);
+    gs_native_buffer_t bench = gs_native_borrow_bench();
+    const bool more = serve(work, most, &bench);
+    gs_native_return_bench(&bench);
     return more;
 }
 
