@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.job import Job
+from gossamer.models._core_inference import CoreInference, CoreUnavailableError
 from gossamer.spec import nn
 from gossamer.spec.nn import F32, blocks
 from gossamer.spec.settings import Settings
@@ -21,13 +23,21 @@ _GRADIENT_BATCH: Final = 1024
 
 
 class Inference:
-    """Hold a job's model with its frozen layers. Weights are [P] or [P, M]; wrong shapes raise ValueError."""
+    """Runs a job's model with its frozen layers. Weights are [P] or [P, M]; wrong shapes raise ValueError.
 
-    def __init__(self, job: Job) -> None:
+    The firmware core computes wherever it can, unless `engine` is "numpy". Both give the same bits.
+    """
+
+    def __init__(self, job: Job, engine: str | None = None) -> None:
         self.job = job
-        settings = Settings.from_words(job.config)
-        self._model, self._task = settings.model, settings.model.objective
-        self.network = nn.Network(settings.model, settings.model.start(settings.seed, settings.init, job.given)[1])
+        self._settings = Settings.from_words(job.config)
+        self._model, self._task = self._settings.model, self._settings.model.objective
+        self._core = None if engine == "numpy" else CoreInference(job, self._model)
+
+    @cached_property
+    def network(self) -> nn.Network:
+        """The model with the values of its frozen layers."""
+        return nn.Network(self._model, self._model.start(self._settings.seed, self._settings.init, self.job.given)[1])
 
     @cached_property
     def test(self) -> Samples:
@@ -50,29 +60,24 @@ class Inference:
 
     def outputs(self, x: ArrayLike, weights: ArrayLike) -> F32:
         """Return the last layer's outputs, [n, C] or [M, n, C]."""
-        features, flat = self._features(x), self._flat(weights)
-        found = np.empty((flat.shape[1], features.shape[1], self._model.shapes[-1].numbers), np.float32)
-        widest = max(shape.numbers for shape in self._model.shapes[1:])
-        with np.errstate(all="ignore"):
-            for first in range(0, flat.shape[1], _MODELS_AT_ONCE):
-                models = slice(first, first + _MODELS_AT_ONCE)
-                some = np.ascontiguousarray(flat[:, models])
-                for place in blocks(features.shape[1], widest * some.shape[1]):
-                    found[models, place] = nn.forward(self.network, some, features[:, place]).T
+        found = self._outputs(self._features(x), self._flat(weights))
         return found if np.ndim(weights) == 2 else found[0]
 
     def predict(self, x: ArrayLike, weights: ArrayLike) -> NDArray[Any]:
         """Return what the task predicts: classes [n] or targets [n, T]; for several models, [M, n] or [M, n, T]."""
-        with np.errstate(all="ignore"):
-            predicted: NDArray[Any] = self._task.predict(self.outputs(x, self._flat(weights)).T).T
-        return predicted if np.ndim(weights) == 2 else predicted[0]
+        return self._predict(self._features(x), weights)
+
+    def predict_test(self, weights: ArrayLike) -> NDArray[Any]:
+        """Return the same for the common test samples, without converting them all to floats."""
+        x = self.job.test_x
+        return self._predict(np.ascontiguousarray(x) if x.dtype == np.uint8 else self._features(self.test[0]), weights)
 
     def evaluate(self, x: ArrayLike, y: ArrayLike, weights: ArrayLike) -> tuple[Any, Any]:
         """Return the mean loss and the task's metric, numbers or [M]; NaN without samples."""
         features, flat = self._features(x), self._flat(weights)
-        targets, counts = self._targets(y, features.shape[1]), np.full(flat.shape[1], features.shape[1])
+        counts = np.full(flat.shape[1], len(features))
         with np.errstate(all="ignore"):
-            found = nn.measure(self.network, flat, lambda at: (features[:, at], targets[..., at, :]), counts)
+            found = self._measure(features, self._targets(y, len(features)), flat)
             losses = np.where(counts > 0, found.loss.astype(np.float64), np.nan)
             scores = found.correct / counts if self._task.has_classes else found.score.astype(np.float64)
         return (losses, scores) if np.ndim(weights) == 2 else (float(losses[0]), float(scores[0]))
@@ -80,16 +85,49 @@ class Inference:
     def gradient(self, x: ArrayLike, y: ArrayLike, weights: ArrayLike) -> F32:
         """Return the gradient of the mean loss, [P] or [P, M]."""
         features, flat = self._features(x), self._flat(weights)
-        targets, count = self._targets(y, features.shape[1]), features.shape[1]
+        targets = self._targets(y, len(features))
         total = np.zeros(flat.shape)
         with np.errstate(all="ignore"):
-            for first in range(0, count, _GRADIENT_BATCH):
+            for first in range(0, len(features), _GRADIENT_BATCH):
                 at = slice(first, first + _GRADIENT_BATCH)
-                batch = features[:, at]
-                batch = np.broadcast_to(batch, (*batch.shape[:2], flat.shape[1]))
-                _, gradient = nn.gradient(self.network, flat, batch, targets[..., at, :])
-                total += gradient.astype(np.float64) * batch.shape[1]
-            return np.asarray(total / count, np.float32).reshape(np.shape(weights))
+                total += self._gradient(features[at], targets[at], flat).astype(np.float64) * len(features[at])
+            return np.asarray(total / len(features), np.float32).reshape(np.shape(weights))
+
+    def _predict(self, x: NDArray[Any], weights: ArrayLike) -> NDArray[Any]:
+        with np.errstate(all="ignore"):
+            predicted: NDArray[Any] = self._task.predict(self._outputs(x, self._flat(weights)).T).T
+        return predicted if np.ndim(weights) == 2 else predicted[0]
+
+    def _outputs(self, x: NDArray[Any], flat: F32) -> F32:
+        """Return the outputs [M, n, C] for features as the model sees them, or for stored bytes."""
+        if self._core is not None:
+            with suppress(CoreUnavailableError):
+                return self._core.outputs(x, flat)
+        features = _columns(self.as_seen(x) if x.dtype == np.uint8 else x)
+        found = np.empty((flat.shape[1], len(x), self._model.shapes[-1].numbers), np.float32)
+        widest = max(shape.numbers for shape in self._model.shapes[1:])
+        with np.errstate(all="ignore"):
+            for first in range(0, flat.shape[1], _MODELS_AT_ONCE):
+                models = slice(first, first + _MODELS_AT_ONCE)
+                some = np.ascontiguousarray(flat[:, models])
+                for place in blocks(len(x), widest * some.shape[1]):
+                    found[models, place] = nn.forward(self.network, some, features[:, place]).T
+        return found
+
+    def _measure(self, x: F32, y: NDArray[Any], flat: F32) -> nn.Measured:
+        if self._core is not None and len(x):
+            with suppress(CoreUnavailableError):
+                return self._core.measure(x, y, flat)
+        features, targets = _columns(x), self._task.columns(y)[..., None]
+        counts = np.full(flat.shape[1], len(x))
+        return nn.measure(self.network, flat, lambda at: (features[:, at], targets[..., at, :]), counts)
+
+    def _gradient(self, x: F32, y: NDArray[Any], flat: F32) -> F32:
+        if self._core is not None:
+            with suppress(CoreUnavailableError):
+                return self._core.gradient(x, y, flat)
+        batch = np.broadcast_to(_columns(x), (*x.T.shape, flat.shape[1]))
+        return nn.gradient(self.network, flat, batch, self._task.columns(y)[..., None])[1]
 
     def as_seen(self, stored: NDArray[Any]) -> F32:
         """Turn features as nodes store them into what the model reads (SPEC.md 3.3)."""
@@ -104,14 +142,14 @@ class Inference:
         return samples
 
     def _features(self, x: ArrayLike) -> F32:
-        """Return samples [n, ...] as [d, n, 1]."""
+        """Return samples [n, ...] as a contiguous [n, d]."""
         values, width = np.asarray(x, np.float32), self._model.input.numbers
         if values.ndim < 2 or np.prod(values.shape[1:]) != width:
             raise ValueError(f"x has shape {list(values.shape)}; the model takes [samples, {width}]")
-        return np.ascontiguousarray(values.reshape(len(values), width).T)[:, :, None]
+        return np.ascontiguousarray(values.reshape(len(values), width))
 
     def _targets(self, y: ArrayLike, count: int) -> NDArray[Any]:
-        """Return labels or targets with the axes of samples and nodes last: [n, 1] or [T, n, 1]."""
+        """Return labels or targets as nodes store them: [n] or [n, T]."""
         task, values = self._task, np.asarray(y if self._task.has_targets else np.zeros((count, 0)))
         if task.has_classes and (values.shape != (count,) or not np.isin(values, np.arange(task.outputs)).all()):
             raise ValueError(f"y must be {count} class numbers from 0 to {task.outputs - 1}, one for each sample")
@@ -119,10 +157,15 @@ class Inference:
             values = values[:, None] if values.ndim == 1 else values
             if values.shape != (count, task.width):
                 raise ValueError(f"y has shape {list(np.shape(y))}, not [{count}, {task.width}]")
-        return task.columns(values.astype(task.target_type))[..., None]
+        return np.ascontiguousarray(values.astype(task.target_type))
 
     def _flat(self, weights: ArrayLike) -> F32:
         flat, count = np.asarray(weights, np.float32), self._model.parameters
         if flat.ndim not in (1, 2) or len(flat) != count:
             raise ValueError(f"weights have shape {list(flat.shape)}; the model takes [{count}] or [{count}, models]")
         return np.ascontiguousarray(flat.reshape(count, -1))
+
+
+def _columns(x: F32) -> F32:
+    """Return features [n, d] as numpy's layers take them, [d, n, 1]."""
+    return np.ascontiguousarray(x.T)[:, :, None]

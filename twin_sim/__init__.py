@@ -30,7 +30,7 @@ def build_core(where: str, image: bytes | None = None) -> None:
 
         node_program((), tuning)
     else:
-        from gossamer.twin_sim.native_nodes import library
+        from gossamer.native._core import library
 
         library(tuning=tuning)
 

@@ -16,9 +16,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.job import Job
+from gossamer.native._core import core_path
 from gossamer.rules._drafts.program import Draft
 from gossamer.twin_sim._draft_calls import DraftCalls, rules_interface
-from gossamer.twin_sim.native_nodes import NativeNodes, Some, core_path
+from gossamer.twin_sim.native_nodes import NativeNodes, Some
 
 Request = tuple[Callable[[], Any], Future[Any]]
 

@@ -169,7 +169,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     recorder.time_by(time.monotonic)
                 with (
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
-                    measured(opened, job, callbacks, request.on, folder, tell, workload) as place,
+                    measured(opened, job, callbacks, request.on, folder, tell, workload, engine) as place,
                 ):
                     follow = partial(_follow, recorder, watcher)
                     drive(place, recorder, stop, follow, lambda rows: is_reached(rows) or request.gives_up(reader))
@@ -196,8 +196,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                     weights = _recovered_weights(job, recorder, watcher, is_repeatable and request.on != "sim")
                 if weights is not None:
                     recorder.keep(weights)
-                _score_absent_nodes(job, recorder, weights, watcher)
-                recorder.note_classes(class_scores(job, weights))
+                _score_absent_nodes(job, recorder, weights, engine, watcher)
+                recorder.note_classes(class_scores(job, weights, engine))
                 if request.references:
                     _add_references(job, recorder, request.threads, watcher)
             recorder.finish()
@@ -248,7 +248,7 @@ def _recovered_weights(job: Job, recorder: Recorder, watcher: Watcher, is_repeat
         return None
 
 
-def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watcher: Watcher) -> None:
+def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, engine: str, watcher: Watcher) -> None:
     """Record the scores of the nodes whose last weights were not tested. `weights` are the place's, if it has any."""
     run = recorder.reader().read()
     nodes = untested_nodes_of(run)
@@ -256,7 +256,8 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, watch
         return
     if weights is None and job.experiment.experiment.pace == "lockstep":
         watcher.say(f"simulating the run to score the {counted(len(nodes), 'node')} that missed the last round")
-    recorder.note_last_scores(common_scores(job, last_weights(job, nodes, run.columns["weights_crc"], weights)))
+    known = last_weights(job, nodes, run.columns["weights_crc"], weights)
+    recorder.note_last_scores(common_scores(job, known, engine))
 
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:

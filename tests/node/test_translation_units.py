@@ -15,12 +15,23 @@ from gossamer.fleet._image import memory
 from gossamer.fleet._image.image import build_fleet_image
 from gossamer.fleet._twin.boards import build_board
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.native import FAST, FIRMWARE, _build, _plan, _units, available, core_sources, find_compiler, shared_path
+from gossamer.native import (
+    FAST,
+    FIRMWARE,
+    _build,
+    _core,
+    _plan,
+    _units,
+    available,
+    core_sources,
+    find_compiler,
+    shared_path,
+)
 from gossamer.native._compiler import BuildError, find_zig
 from gossamer.native._flags import FREESTANDING
 from gossamer.native._units import GROUPS, SINGLE_LEVELS, members, tuning_flags, units_of
 from gossamer.spec._roles import Method, Roles
-from gossamer.twin_sim import build_core, host, native_nodes
+from gossamer.twin_sim import build_core, host
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
 needs_shell = pytest.mark.skipif(os.name != "posix", reason="needs a POSIX shell")
@@ -72,9 +83,10 @@ def calls(tmp_path, monkeypatch):
     compiler = Calls(tmp_path)
     monkeypatch.setenv("CC", str(compiler.path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    for module in native_nodes, _plan, memory:
+    for module in _core, _plan, memory:
         monkeypatch.setattr(module, "shared_library", lambda name, sources, _, flags: shared_path(name, sources, flags))
-    monkeypatch.setattr(native_nodes, "library", native_nodes.library.__wrapped__)
+    monkeypatch.setattr(_core, "library", _core.library.__wrapped__)
+    monkeypatch.setattr(_core, "_loaded", set())
     monkeypatch.setattr(host, "node_program", host.node_program.__wrapped__)
     return compiler
 

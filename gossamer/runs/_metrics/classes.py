@@ -8,29 +8,25 @@ import numpy as np
 
 from gossamer._results.classes import ClassScores
 from gossamer.job import Job
+from gossamer.models._core_inference import products_per_sample
+from gossamer.models._inference import Inference
 from gossamer.spec.nn import F32
 from gossamer.spec.robust import liars
 from gossamer.spec.settings import Settings
 
 _NODES_MAX: Final = 16
-_PRODUCTS_MAX: Final = 200_000_000  # NumPy needs about half a second for so many.
+_PRODUCTS_MAX: Final = 200_000_000  # Half a second in numpy. Both engines have this limit, so they record the same.
 
 
-def class_scores(job: Job, weights: F32 | None) -> ClassScores | None:
+def class_scores(job: Job, weights: F32 | None, engine: str | None = None) -> ClassScores | None:
     """Score weights [P, N] on the common test samples: those of all honest nodes, or of some if that takes long."""
-    from gossamer.models._inference import Inference
-
     model = job.experiment.network
     honest = np.flatnonzero(~liars(Settings.from_words(job.config)))
     if weights is None or not (model.objective.has_classes and len(honest)):
         return None
-    inference = Inference(job)
-    x, y = inference.test
-    outputs = (model.shapes[block.layer + 1].numbers for block in model.blocks)
-    products = len(y) * sum(
-        block.taps * block.inputs * count for block, count in zip(model.blocks, outputs, strict=True)
-    )
+    y = job.test_y
+    products = len(y) * products_per_sample(model)
     count = int(np.clip(_PRODUCTS_MAX // max(1, products), 1, min(_NODES_MAX, len(honest))))
-    guesses = inference.predict(x, weights[:, honest[np.arange(count) * len(honest) // count]])
+    guesses = Inference(job, engine).predict_test(weights[:, honest[np.arange(count) * len(honest) // count]])
     names = job.interface().classes or tuple(map(str, range(model.classes)))
     return ClassScores.of_answers(y.tolist() * count, guesses.ravel().tolist(), names, count)

@@ -52,26 +52,26 @@ def last_weights(job: Job, nodes: Sequence[int], crcs: NDArray[Any], weights: F3
     return {node: own for node, own in columns.items() if zlib.crc32(own.astype("<f4").tobytes()) == crcs[-1, node]}
 
 
-def common_scores(job: Job, weights: dict[int, F32]) -> dict[int, float]:
+def common_scores(job: Job, weights: dict[int, F32], engine: str | None = None) -> dict[int, float]:
     """Score weights on the common test samples, by node. An error that overflows is infinite."""
     from gossamer.models._inference import Inference
 
     if not weights:
         return {}
-    inference = Inference(job)
+    inference = Inference(job, engine)
     _, scores = inference.evaluate(*inference.test, np.stack(list(weights.values()), axis=1))
     return {
         node: math.inf if math.isnan(score) else score for node, score in zip(weights, scores.tolist(), strict=True)
     }
 
 
-def local_scores(job: Job, weights: dict[int, F32]) -> dict[int, float]:
+def local_scores(job: Job, weights: dict[int, F32], engine: str | None = None) -> dict[int, float]:
     """Score weights on their node's own test samples, by node. Nodes without such samples are left out."""
     from gossamer.models._inference import Inference
 
     if not weights:
         return {}
-    inference = Inference(job)
+    inference = Inference(job, engine)
     tests = inference.local_tests
     scores = {node: inference.evaluate(*tests[node], own)[1] for node, own in weights.items() if len(tests[node][1])}
     return {node: math.inf if math.isnan(score) else score for node, score in scores.items()}

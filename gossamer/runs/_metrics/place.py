@@ -52,24 +52,28 @@ def measured(
     folder: Path,
     tell: Tell,
     workload: Workload | None = None,
+    engine: str | None = None,
 ) -> Iterator[Place]:
-    """Enter a place; yield one whose rows have the callbacks' results, too."""
+    """Enter a place; yield one whose rows have the callbacks' results, too. `engine` is that of the place."""
     with ExitStack() as stack:
         stack.enter_context(place)
         twin = None
         if callbacks and where != "sim":
-            engine = "native" if native.available() else "numpy"
-            twin = stack.enter_context(twin_sim.open_place(job, "sim", engine, folder, workload=workload))
-        yield _Measured(place, twin, job, callbacks, tell) if callbacks else place
+            twin_engine = "native" if native.available() else "numpy"
+            twin = stack.enter_context(twin_sim.open_place(job, "sim", twin_engine, folder, workload=workload))
+        yield _Measured(place, twin, Inference(job, engine), callbacks, tell) if callbacks else place
 
 
 class _Measured:
     """Be a `gossamer.place.Place` around one that is entered already; `twin` simulates it, if it hides its weights."""
 
-    def __init__(self, place: Place, twin: Place | None, job: Job, callbacks: Sequence[Callback], tell: Tell) -> None:
+    def __init__(
+        self, place: Place, twin: Place | None, inference: Inference, callbacks: Sequence[Callback], tell: Tell
+    ) -> None:
+        job = inference.job
         self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
         self._job, self._head = job, job.experiment.experiment
-        self._inference = Inference(job)
+        self._inference = inference
         self._honest = _read_only(~liars(Settings.from_words(job.config)))
         self._parted = False  # the twin no longer has the nodes' weights
         self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()

@@ -48,7 +48,7 @@ def train_references(
         learners = [node for node, shard in enumerate(dealt.shards) if len(shard)]
         found = {
             "constant": _constant(job, is_local),
-            "alone": _mean(score(job, {node: weights[:, node] for node in learners}).values()),
+            "alone": _mean(score(job, {node: weights[:, node] for node in learners}, engine).values()),
         }
         if (pooled := _pooled_job(job, dealt)) is not None:
             found["pooled"] = _pooled_score(job, pooled, is_local, engine)
@@ -97,9 +97,9 @@ def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
 def _pooled_score(job: Job, pooled: Job, is_local: bool, engine: str | None) -> float | None:
     weights: F32 = final_weights(pooled, threads=1, engine=engine)[:, 0]
     if not is_local:
-        return common_scores(pooled, {0: weights})[0]
+        return common_scores(pooled, {0: weights}, engine)[0]
     with_tests = replace(pooled, local_tests=job.local_tests)
-    return _mean(local_scores(with_tests, dict.fromkeys(range(len(job.shards)), weights)).values())
+    return _mean(local_scores(with_tests, dict.fromkeys(range(len(job.shards)), weights), engine).values())
 
 
 def _mean(scores: Iterable[float]) -> float | None:

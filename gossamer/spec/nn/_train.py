@@ -316,6 +316,15 @@ class Measured(NamedTuple):
         """Return what is known of nodes that have measured nothing."""
         return cls(np.full(nodes, loss, np.float32), np.full(nodes, np.nan, np.float32), np.zeros(nodes, np.int64))
 
+    @classmethod
+    def of_totals(cls, model: Model, totals: F32, counts: I64) -> Measured:
+        """Return the results for `totals` [1 + K, N], the loss and the task's sums over counts[N] samples."""
+        task, samples = model.objective, counts.astype(np.float32)
+        with np.errstate(invalid="ignore", divide="ignore"):
+            loss, score = totals[0] / samples, task.score(totals[1:], samples)
+        correct = totals[1].astype(np.int64) if task.has_classes else np.zeros(len(counts), np.int64)
+        return cls(np.where(counts > 0, loss, np.float32(0)), np.where(counts > 0, score, np.float32(np.nan)), correct)
+
     def put(self, who: I64, some: Measured) -> None:
         """Overwrite the results of the nodes `who`."""
         self.loss[who], self.score[who], self.correct[who] = some
@@ -338,11 +347,7 @@ def measure(network: Network, flat: F32, batches: Batches, counts: I64) -> Measu
         terms = np.where(counted, terms, np.float32(0))
         terms[0] = totals + terms[0]
         totals = ordered_sum(terms)
-    samples = counts.astype(np.float32)
-    with np.errstate(invalid="ignore", divide="ignore"):
-        loss, score = totals[0] / samples, task.score(totals[1:], samples)
-    correct = totals[1].astype(np.int64) if task.has_classes else np.zeros(nodes, np.int64)
-    return Measured(np.where(counts > 0, loss, np.float32(0)), np.where(counts > 0, score, np.float32(np.nan)), correct)
+    return Measured.of_totals(network.model, totals, counts)
 
 
 def evaluate(network: Network, flat: F32, batches: Batches, counts: I64) -> tuple[F32, I64]:

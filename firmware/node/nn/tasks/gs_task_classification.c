@@ -70,6 +70,17 @@ static void classification_gradient(const gs_outputs_t *out, float share, float 
 
 static void classification_evaluate(const gs_outputs_t *out, float *loss, float sums[GS_SUMS])
 {
+#if GS_LANES > 1
+    if (out->batch->soft) { /* The simulator asks for the outputs themselves, and gives no labels. */
+        const size_t classes = out->model->classes;
+        for (size_t s = 0; s < out->count; ++s) {
+            for (size_t i = 0; i < classes; ++i) {
+                out->batch->soft->outputs[(out->first + s) * classes + i] = out->z[i * out->stride + s];
+            }
+        }
+        return;
+    }
+#endif
     gs_losses_t losses;
     uint32_t correct = 0;
     classification_labels(out, &losses);
