@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from types import TracebackType
 from typing import Any, Final, NotRequired, Protocol, Self, TypedDict
 
@@ -101,7 +101,7 @@ class Place(Protocol):
         """
         ...
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run round `r` (0-based) on all nodes and return their rows in id order."""
         ...
 

@@ -35,7 +35,6 @@ from types import TracebackType
 from typing import IO, Any, Self
 
 import numpy as np
-import orjson
 from numpy.typing import NDArray
 
 from gossamer import __version__
@@ -71,6 +70,7 @@ from gossamer._results.recorded import (
 from gossamer._results.references import stored_references
 from gossamer._system import system
 from gossamer._util.files import whole_file, write_whole
+from gossamer._util.rows import json_lines
 from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
@@ -239,12 +239,8 @@ class Recorder:
 
     def append(self, rows: Iterable[Row]) -> None:
         """Commit the rows of the next round, one a node in id order."""
-        rows = list(rows)
-        lines = [
-            orjson.dumps({"round": self.committed, "node": row["node"], **row}, option=orjson.OPT_APPEND_NEWLINE)
-            for row in rows
-        ]
-        text = b"".join(lines)
+        rows = rows if isinstance(rows, Sequence) else list(rows)
+        text = json_lines(self.committed, rows)
         with _writing(self.folder / METRICS):
             self._metrics.write(text)
             self._metrics.flush()

@@ -233,7 +233,7 @@ class HilPlace(RoutedPlace):
             self._cycle_power(node)
         super()._start_again(node, NodeLostError([node], error.what, where, error.mend), times)
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round; boards keep it themselves."""
         with self._quoting():
             rows = super().round(r)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -117,7 +117,7 @@ class EmuPlace(RoutedPlace):
             monitor.close()
         self._emulators.close()
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round."""
         rows = super().round(r)
         for row in rows if self._counted else ():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -73,7 +73,7 @@ class _OnBatteries:
         self._restore(recorded_j[:first])
         return first
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         self._publish()
         rows = self._place.round(r)
         self._spend(r, self._clock.price(Counts.of_rows([rows], self._workload), r).all_joules[0])

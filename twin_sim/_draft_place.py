@@ -9,7 +9,7 @@ from __future__ import annotations
 import gc
 import io
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import TracebackType
@@ -77,7 +77,7 @@ class DraftPlace:
                     raise RunError(what, str(self._folder), mend)
         return committed
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round."""
         return self._place.round(r)
 

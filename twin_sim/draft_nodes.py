@@ -19,7 +19,7 @@ from gossamer.job import Job
 from gossamer.native._core import core_path
 from gossamer.rules._drafts.program import Draft
 from gossamer.twin_sim._draft_calls import DraftCalls, rules_interface
-from gossamer.twin_sim.native_nodes import NativeNodes, Some
+from gossamer.twin_sim.native_nodes import NativeNodes
 
 Request = tuple[Callable[[], Any], Future[Any]]
 
@@ -92,14 +92,12 @@ class DraftNodes(NativeNodes):
         self._raise_error()
         return sent
 
-    def _do(self, work: Any, nodes: NDArray[np.int64], on_done: Some | None) -> int:
+    def _do(self, work: Any, nodes: NDArray[np.int64]) -> None:
         if self._threads == 1:
-            told = super()._do(work, nodes, on_done)
+            super()._do(work, nodes)
         else:
             self._do_in_turn(work, nodes.tolist())
-            told = 0
         self._raise_error()
-        return told
 
     def _do_in_turn(self, work: Any, nodes: list[int]) -> None:
         self._requests = {node: SimpleQueue() for node in nodes}

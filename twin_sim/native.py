@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -60,7 +61,7 @@ class NativePlace:
             self._coordinator.restore_crcs(crcs)
         return self._rounds_done
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round; return a row a node."""
         assert self._coordinator is not None
         rows = self._coordinator.round(r)

@@ -10,13 +10,14 @@ from numpy.typing import NDArray
 
 from gossamer._network.shaping import corrupt
 from gossamer._util.outcome import SCORES
+from gossamer._util.rows import RowColumns
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link import Coordinator
 from gossamer.place import Row
 from gossamer.spec.constants import METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics
-from gossamer.twin_sim.native_nodes import NativeNodes, Some
+from gossamer.twin_sim.native_nodes import NativeNodes
 
 _WORDS = len(METRIC_WORDS)
 _CRC = list(METRIC_WORDS).index("weights_crc")
@@ -38,9 +39,8 @@ class NativeCoordinator(Coordinator):
         self._nodes = nodes
         self._word_kinds = _WORD_KINDS if self._settings.model.objective.has_classes else _SCORED_KINDS
         self._ignorant = set(range(self._settings.nodes))  # who was not told its peers
-        self._like: tuple[NDArray[np.uint32], Row] | None = None  # the words of a report of this round, and its row
 
-    def round(self, number: int) -> list[Row]:
+    def round(self, number: int) -> Sequence[Row]:
         """Run one round; return a row a node. Raises CoreError, which names the node."""
         if self._server is not None:
             return super().round(number)
@@ -56,16 +56,8 @@ class NativeCoordinator(Coordinator):
         self._check(self._nodes.ask(MessageType.ROUND, number, present, self._dialogue.next_seqs(), peers))
         if self._settings.pulls_parts:
             self._carry_and_ask(MessageType.SYNC, number, here, lost)
-        rows: list[Row] = []
-        self._like = None
-
-        def report(nodes: NDArray[np.int64]) -> None:
-            rows.extend(self._rows(nodes, lost[nodes]))
-
-        self._carry_and_ask(MessageType.COMMIT, number, here, lost, report)
-        for node in np.nonzero(~here)[0].tolist():
-            rows.insert(node, self._row(node, None, int(lost[node])))
-        return rows
+        self._carry_and_ask(MessageType.COMMIT, number, here, lost)
+        return self._rows(here, lost)
 
     def _provide(self, shards: dict[int, bytes], held: dict[int, int], room: int) -> dict[int, int]:
         for node in held:
@@ -81,37 +73,35 @@ class NativeCoordinator(Coordinator):
         peers = plan.told(number)
         return [peers[node] for node in present]
 
-    def _rows(self, nodes: NDArray[np.int64], lost: NDArray[np.int64]) -> list[Row]:
-        """Return the rows of present nodes: the round's first from its report, the others as that one where alike.
+    def _rows(self, here: NDArray[np.bool_], lost: NDArray[np.int64]) -> Sequence[Row]:
+        """Return the rows of a round. Those of present nodes share one list of ticks, since they have no clock."""
+        present = np.nonzero(here)[0]
+        reported = self._reported(present, lost[present]) if len(present) else []
+        if len(present) == len(here):
+            return reported
+        rows = list(reported)
+        for node in np.nonzero(~here)[0].tolist():
+            rows.insert(node, self._row(node, None, int(lost[node])))
+        return rows
 
-        They share the list of ticks: nodes here have no clock.
-        """
+    def _reported(self, nodes: NDArray[np.int64], lost: NDArray[np.int64]) -> Sequence[Row]:
         reports = self._nodes.reports(nodes)
         if self._kept_metrics:
             each = zip(nodes.tolist(), reports, lost.tolist(), strict=True)
             return [self._row(node, Metrics.parse(report.tobytes()), gone) for node, report, gone in each]
         words, crcs = reports[:, :_WORDS], reports[:, _WORDS : -len(PHASES)]
-        if self._like is None:
-            self._like = words[0], self._row(int(nodes[0]), Metrics.parse(reports[0].tobytes()), 0)
-        known, like = self._like
-        rows: list[Any] = [like.copy() for _ in range(len(nodes))]  # of `Row`
-        columns: dict[str, NDArray[Any]] = {"node": nodes, "frames_lost": lost, "tensor_crcs": crcs}
-        for word in np.nonzero((words != known).any(axis=0))[0].tolist():
+        first = self._row(int(nodes[0]), Metrics.parse(reports[0].tobytes()), 0)
+        varying: dict[str, NDArray[Any]] = {"node": nodes, "tensor_crcs": crcs}
+        if lost.any():
+            varying["frames_lost"] = lost
+        for word in np.nonzero((words != words[0]).any(axis=0))[0].tolist():
             name, kind = self._word_kinds[word]
-            columns[name] = words[:, word].view(kind)
-        for name, column in columns.items():
-            for row, value in zip(rows, column.tolist(), strict=True):
-                row[name] = value
+            varying[name] = words[:, word].view(kind)
         self._crcs[nodes, 0], self._crcs[nodes, 1:] = words[:, _CRC], crcs
-        return rows
+        return RowColumns(first, varying)
 
     def _carry_and_ask(
-        self,
-        question: MessageType,
-        number: int,
-        here: NDArray[np.bool_],
-        lost: NDArray[np.int64],
-        on_done: Some | None = None,
+        self, question: MessageType, number: int, here: NDArray[np.bool_], lost: NDArray[np.int64]
     ) -> None:
         self._nodes.turn()
         plan, present = self._job.plan, np.nonzero(here)[0]
@@ -123,7 +113,7 @@ class NativeCoordinator(Coordinator):
             if corrupted.any():
                 self._nodes.change(np.nonzero(corrupted)[0], corrupt)
         seqs = self._dialogue.next_seqs()
-        self._check(self._nodes.carry_and_ask(order, question, number, present, seqs, on_done))
+        self._check(self._nodes.carry_and_ask(order, question, number, present, seqs))
 
     def _check(self, is_done: bool) -> None:
         """Raise what a node says that has not done its part."""

@@ -13,7 +13,7 @@ from gossamer._results.standing import Scores, Standing
 from gossamer._util.text import counted
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
-from gossamer.runs.progress import figures
+from gossamer.runs.progress import figures, finite_losses
 from gossamer.runs.watching import Terminal, Watcher
 from gossamer.spec._metric import ACCURACY, Metric
 
@@ -70,7 +70,7 @@ class Curves:
         """Take in a round; draw, unless that was done just now."""
         standing = self._standing.after(rows)
         self._done, self._says = done, figures(rows, self._metric, standing)
-        losses = [row["train_loss"] for row in rows if row["present"] and math.isfinite(row["train_loss"])]
+        losses = finite_losses(rows)
         scores = [score for score in standing if math.isfinite(score)]
         for curve, values in ((self._loss, losses), (self._scores, scores)):
             if values:

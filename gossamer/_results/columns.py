@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import struct
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from operator import itemgetter
 from typing import Any, Final
 
@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.outcome import SCORES
+from gossamer._util.rows import columns_of
 from gossamer.place import STATES, Row
 from gossamer.spec.constants import PHASES
 
@@ -49,6 +50,12 @@ class Columns:
 
     def pack(self, rows: Iterable[Mapping[str, Any]]) -> bytes:
         """Return rows as `add` takes them. Raises ValueError: a number is missing, or is none."""
+        if isinstance(rows, Sequence) and (columns := columns_of(rows)):
+            packed = np.frombuffer(bytearray(self.pack([columns.first])) * len(columns), self._kind)
+            for name, values in columns.varying.items():
+                if name != "node":
+                    packed[name] = values
+            return packed.tobytes()
         pack, numbers = self._row.pack, itemgetter(*self._numbers)
         states = self._states
         try:

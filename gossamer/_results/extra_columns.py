@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.rows import columns_of, has_column
+
 Values = NDArray[np.float64]
 
 
-def extra_of(rows: Iterable[Mapping[str, Any]], nodes: int) -> dict[str, Values]:
+def extra_of(rows: Sequence[Mapping[str, Any]], nodes: int) -> dict[str, Values]:
     """Return the extra values of one round's rows, [N] by name; NaN where a row has none, or none that is finite.
 
     Raises: ValueError if one is not a number.
     """
     found: dict[str, Values] = {}
+    if columns_of(rows) and not has_column(rows, "extra"):
+        return found
     try:
         for node, row in enumerate(rows):
             for name, value in row["extra"].items() if "extra" in row else ():

@@ -8,6 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.outcome import row_scores
+from gossamer._util.rows import table_of
 from gossamer.place import Row
 
 Scores = NDArray[np.float64]
@@ -33,7 +34,7 @@ class Standing:
 
     def after(self, rows: Sequence[Row]) -> list[float]:
         """Take in a round. Return the scores of all nodes that have one; none if the round had no test."""
-        if not any(row["test_count"] for row in rows):
+        if not table_of([rows], "test_count").any():
             return []
         self._scores = scores = standing_scores(row_scores(rows)[None], self._scores)[0]
         return list(scores[~np.isnan(scores)].tolist())

@@ -11,7 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import chain
-from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final, Self
 from zipfile import BadZipFile
@@ -32,6 +31,7 @@ from gossamer._study._text import in_csv
 from gossamer._util.files import sha256_of, whole_file
 from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of
+from gossamer._util.rows import has_column, table_of
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, drains
 from gossamer.experiment._unstated import full_names, revision_of, unstated
@@ -85,15 +85,13 @@ class Outcome:
         """Gather the rows of all rounds; what `liars` [N] know does not count."""
         rows = list(rounds)
         names = ("test_correct", "test_count", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
-        tables = ([[row[name] for row in own] for own in rows] for name in names)  # type: ignore[literal-required]
-        columns: list[np.ndarray] = list(map(np.array, tables))
+        columns = [table_of(rows, name) for name in names]
         if liars is not None:
             columns[0][:, liars] = columns[1][:, liars] = 0
-        counted = itemgetter(*COUNTED)
-        traffic = sum(np.array([counted(row) for row in own], np.int64).T for own in rows)
+        traffic = [table_of(rows, name, np.int64).sum(axis=0) for name in COUNTED]
         arrays: Iterable[np.ndarray] = (column.astype(kind) for column, kind in zip(columns, _TYPES, strict=True))
-        scores = np.array([row_scores(own) for own in rows], np.float32) if "test_score" in rows[0][0] else None
-        diverged = np.array([[row["diverged"] for row in own] for own in rows], np.int64).sum(axis=0)
+        scores = np.array([row_scores(own) for own in rows], np.float32) if has_column(rows[0], "test_score") else None
+        diverged = table_of(rows, "diverged", np.int64).sum(axis=0)
         extra = _extra(rows, liars)
         return cls(*arrays, traffic=np.asarray(traffic), extra=extra, scores=scores, metric=metric, diverged=diverged)
 
@@ -241,7 +239,7 @@ class TimedOutcome(Outcome):
     ) -> TimedOutcome:
         """Gather the rows as `Outcome` does."""
         rows = list(rounds)
-        at_s = np.array([[row.get("at_s", 0.0) for row in own] for own in rows])
+        at_s = table_of(rows, "at_s") if has_column(rows[0], "at_s") else np.zeros((len(rows), len(rows[0])))
         return cls(**vars(Outcome.of(rows, liars, metric)), at_s=at_s)
 
     def reported_s(self) -> Values | None:

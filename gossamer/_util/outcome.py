@@ -9,6 +9,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.rows import has_column, table_of
+
 TESTED: Final = ("test_score", "test_correct", "test_count")  # the columns that `scores_of` reads, if a run has them
 SCORES: Final = {"val_score": "val_correct", "test_score": "test_correct"}  # and the words of METRICS that carry them
 
@@ -47,4 +49,4 @@ def scores_of(columns: Mapping[str, NDArray[Any]]) -> NDArray[np.float64]:
 
 def row_scores(rows: Sequence[Mapping[str, Any]]) -> NDArray[np.float64]:
     """Return `scores_of` one round's rows, [N]."""
-    return scores_of({name: np.array([row[name] for row in rows]) for name in TESTED if not rows or name in rows[0]})
+    return scores_of({name: table_of([rows], name)[0] for name in TESTED if not rows or has_column(rows, name)})

@@ -347,7 +347,7 @@ class Coordinator:
 
     # --- a round -----------------------------------------------------------------------------------------------------
 
-    def round(self, number: int) -> list[Row]:
+    def round(self, number: int) -> Sequence[Row]:
         """Run one round; return a row a node. Raises RunError and CoreError, which name the node."""
         self._bring_back(partial(self._rejoin, committed=number))  # These were lost during a scheduled restart.
         if self._dialogue.returned:

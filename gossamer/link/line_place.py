@@ -6,6 +6,7 @@ import contextlib
 import json
 import secrets
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
@@ -284,7 +285,7 @@ class LinePlace(ABC):
 
     # --- rounds ------------------------------------------------------------------------------------------------------
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Let the faults of a round happen, then run it."""
         assert self._coordinator is not None
         for fault in self._faults:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
@@ -147,7 +148,7 @@ class RemotePlace(RoutedPlace):
             raise error
         return False
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round; the nodes keep it themselves."""
         rows = super().round(r)
         if self._remote is not None:

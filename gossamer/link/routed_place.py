@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from gossamer._network.shaping import LinkModel
@@ -40,7 +41,7 @@ class RoutedPlace(LinePlace):
         self._mqtt = self._closing.enter_context(opened)
         return self._mqtt
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round, and tell its figures at the broker."""
         rows = super().round(r)
         if self._mqtt is not None:

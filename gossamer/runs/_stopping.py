@@ -6,13 +6,14 @@ from collections.abc import Sequence
 
 from gossamer._results.comparison import mean
 from gossamer._results.recorded import history_of
+from gossamer._util.rows import table_of
 from gossamer.place import Row
 from gossamer.record import RunReader
 
 
 def has_reached(reader: RunReader, target: float | None, rows: Sequence[Row] | None = None) -> bool:
     """Tell whether the recorded run would meet a target if it ended now. `rows` are those of its newest round."""
-    if target is None or (rows is not None and not any(row["test_count"] for row in rows)):
+    if target is None or (rows is not None and not table_of([rows], "test_count").any()):
         return False
     run = reader.read()
     if not run.metric.merit(mean(run.final_score)) >= run.metric.merit(target):

@@ -11,9 +11,12 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
+import numpy as np
+
 from gossamer._results.standing import Scores, Standing
 from gossamer._util.outcome import row_scores
 from gossamer._util.progress import showing_progress
+from gossamer._util.rows import table_of
 from gossamer._util.text import counted
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
@@ -114,14 +117,20 @@ def rate_text(rounds: int, took_s: float) -> str:
 
 def figures(rows: Sequence[Row], metric: Metric = ACCURACY, scores: Sequence[float] | None = None) -> str:
     """Return the mean loss of the nodes present, the mean of `scores` or of the rows' own, and how many are absent."""
-    losses = [row["train_loss"] for row in rows if row["present"] and math.isfinite(row["train_loss"])]
+    losses = finite_losses(rows)
     scores = tested_scores(rows) if scores is None else scores
     parts = [f"loss {sum(losses) / len(losses):.4f}" if losses else "loss -"]
     if scores:
         parts.append(f"{metric.label} {metric.show(sum(scores) / len(scores))}")
-    if absent := sum(not row["present"] for row in rows):
+    if absent := int((~table_of([rows], "present", bool)).sum()):
         parts.append(f"{absent} of {counted(len(rows), 'node')} absent")
     return "  ".join(parts)
+
+
+def finite_losses(rows: Sequence[Row]) -> list[float]:
+    """Return the training losses of the present nodes that have a finite one."""
+    losses = table_of([rows], "train_loss")
+    return list(losses[table_of([rows], "present", bool) & np.isfinite(losses)].tolist())
 
 
 def tested_scores(rows: Sequence[Row]) -> list[float]:

@@ -6,7 +6,6 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from operator import itemgetter
 from typing import Any, ClassVar, Final, Self
 
 import numpy as np
@@ -14,6 +13,7 @@ from numpy.typing import NDArray
 
 from gossamer._network import Channel
 from gossamer._util.obstacle import Obstacle
+from gossamer._util.rows import has_column, table_of
 from gossamer.experiment import Experiment
 from gossamer.experiment._measured_radio import has_measured_loss
 from gossamer.experiment._setup import sends_over_wifi
@@ -65,14 +65,13 @@ class Counts:
     def of_rows(cls, rounds: Sequence[Sequence[Row]], workload: Workload) -> Self:
         """Take the rows that a place returned for some rounds."""
         names = [*cls.COLUMNS, "frames_lost"]
-        if "at_s" in rounds[0][0]:
+        if has_column(rounds[0], "at_s"):
             names.append("at_s")
-        table = np.array([list(map(itemgetter(*names), rows)) for rows in rounds], np.float64)
-        columns, extra = dict(zip(names, table.transpose(2, 0, 1), strict=True)), {}
+        columns, extra = {name: table_of(rounds, name) for name in names}, {}
         if workload.chooses_steps.any():
             steps = [[row.get("extra", {}).get("local_steps", 0) for row in rows] for rows in rounds]
             extra["local_steps"] = np.array(steps, np.float64)
-        has_states = "states_s" in rounds[0][0]
+        has_states = has_column(rounds[0], "states_s")
         states_s = np.array([[row["states_s"] for row in rows] for rows in rounds]) if has_states else None
         return cls.of(columns, extra, workload, columns.get("at_s"), states_s)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import socket
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -74,7 +75,7 @@ class OpenedRenodePlace(RoutedPlace):
         line.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return Line(node, line, Elsewhere(), log, int(self._job.config["mtu"]))
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         """Run one round; the nodes' flash keeps it."""
         rows = super().round(r)
         self.keep()

@@ -107,7 +107,7 @@ class _Measured:
                 self._twin.round(number)
         return first
 
-    def round(self, r: int) -> list[Row]:
+    def round(self, r: int) -> Sequence[Row]:
         rows = self._place.round(r)
         if self._twin is not None and not self._parted:
             pairs = zip(rows, self._twin.round(r), strict=True)
