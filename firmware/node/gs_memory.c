@@ -28,14 +28,6 @@ static size_t aligned(size_t bytes)
     return (bytes + 7) / 8 * 8;
 }
 
-/* Whether a round converts a shard once, not a batch after the other: where there are vectors, samples that fill whole ones
-   are then read in place. */
-static bool keeps_floats(const gs_config_t *config)
-{
-    return GS_LANES > 1 && gs_model_is_perceptron(&config->model) && config->test.type == GS_FEATURE_U8 &&
-           config->model.inputs % GS_LANES == 0 && config->local_steps * config->batch > config->shard_max;
-}
-
 size_t gs_memory_shard_bytes(const gs_config_t *config, uint32_t samples)
 {
     return 8 + ((size_t)samples * config->model.target_bytes + 3) / 4 * 4 + (size_t)samples * config->row_bytes;
@@ -102,8 +94,7 @@ static void list_parts(const gs_config_t *config, const gs_facts_t *facts, const
         "activations, outgoing", greater(greater(gs_nn_scratch_floats(&config->model, config->batch) * sizeof(float),
                                                  aligned(message_bytes(facts)) + config->mtu),
                                          sorting_bytes(config, facts))};
-    parts[PART_FLOATS] = (gs_arena_part_t){
-        "samples as floats", keeps_floats(config) ? config->shard_max * config->model.inputs * sizeof(float) : 0};
+    parts[PART_FLOATS] = (gs_arena_part_t){"samples as floats", 0};
     parts[PART_SHARD] = (gs_arena_part_t){"shard", gs_memory_shard_bytes(config, config->shard_max)};
     parts[PART_LISTS] = (gs_arena_part_t){"sample lists", listed * sizeof(uint16_t) + gs_private_secret_bytes(config)};
     const size_t plan_bytes = config->planned_rounds ? sizeof(gs_plan_t) : 0; /* It follows the FIFO's weights. */

@@ -229,23 +229,6 @@ static void end_training(gs_node_t *node, bool is_surely_finite)
     }
 }
 
-/* What a round trains on: the shard or, where it is kept as floats, those, which the first step makes. */
-static const gs_samples_t *training_samples(gs_node_t *node, gs_samples_t *floats)
-{
-    const uint32_t width = node->config.model.inputs;
-    if (GS_LANES == 1 || !node->floats) {
-        return &node->samples;
-    }
-    for (uint32_t i = node->n_val; node->cursor == 0 && i < node->n_val + node->n_train; ++i) {
-        const size_t at = (size_t)node->lists[i] * width;
-        gs_samples_read(&node->samples, at, width, node->floats + at);
-    }
-    *floats = node->samples;
-    floats->type = GS_FEATURE_F32;
-    floats->features = (const uint8_t *)node->floats;
-    return floats;
-}
-
 static void learn_batch(gs_node_t *node, const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
@@ -266,11 +249,51 @@ static void learn_batch(gs_node_t *node, const gs_batch_t *batch)
     gs_frugal_guard(node, false);
 }
 
-static void train_step(gs_node_t *node)
+#if GS_LANES > 1
+static const uint16_t *take_batch(void *ctx)
+{
+    gs_node_t *node = ctx;
+    const uint16_t *rows = next_batch(node);
+    ++node->cursor;
+    return rows;
+}
+
+/* If a perceptron trains with plain SGD and nothing else needs its gradient, take steps that never store one. A simulated
+   node takes all its steps at once, since it has no messages to attend to between them. */
+static bool descend_directly(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
-    gs_samples_t floats;
-    const gs_batch_t batch = {training_samples(node, &floats), next_batch(node), 0, config->batch, NULL};
+    const gs_optimizer_t *optimizer = &config->optimizer;
+    const uint32_t steps = node->port.lent ? node->local_steps - node->cursor : 1;
+    const float rate = node->state->rate.lr * (1.0f - node->damping);
+    const bool is_plain =
+        optimizer->kind == GS_OPTIMIZER_SGD && optimizer->momentum == 0.0f && optimizer->weight_decay == 0.0f;
+    const bool needs_gradient = node->objective || config->model.plan || gs_rules_see_gradient(node) ||
+                                (node->samplewise && node->samplewise->gradient) ||
+                                gs_score_of(config).source == GS_FROM_STEPS;
+    if (!gs_model_is_perceptron(&config->model) || !is_plain || needs_gradient || !gs_perceptron_can_descend(rate)) {
+        return false;
+    }
+    const gs_descent_t descent = {&node->samples, take_batch, node, config->batch, steps, rate};
+    gs_frugal_guard(node, true);
+    gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch);
+    gs_frugal_guard(node, false);
+    if (node->cursor == node->local_steps) {
+        end_training(node, false);
+    }
+    return true;
+}
+#endif
+
+static void train_step(gs_node_t *node)
+{
+#if GS_LANES > 1
+    if (descend_directly(node)) {
+        return;
+    }
+#endif
+    const gs_config_t *config = &node->config;
+    const gs_batch_t batch = {&node->samples, next_batch(node), 0, config->batch, NULL};
     bool is_surely_finite = false;
     if (node->gradient) {
         learn_batch(node, &batch);
@@ -374,7 +397,7 @@ static void merge(gs_node_t *node)
 static void evaluate_some(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
-    const uint32_t count = gs_min_u32(config->batch, config->test_count - node->cursor);
+    const uint32_t count = gs_nn_measured_at_once(&config->model, config->batch, config->test_count - node->cursor);
     if (count) {
         const gs_batch_t batch = {&config->test, NULL, node->cursor, count, NULL};
         gs_nn_measure(&config->model, node->w, &batch, &node->test_loss, node->test_sums, node->scratch);

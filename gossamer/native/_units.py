@@ -73,7 +73,11 @@ GROUPS: Final = {
         depends_on_lanes=True,
         unused_level="-O1 -DGS_NO_UNROLLING",  # Perceptrons get their first weights here, and pass through.
     ),
-    "perceptrons": Group("-O3", _under(f"{NODE}/nn", "gs_product.c simd/gs_perceptron_lanes.c"), depends_on_lanes=True),
+    "perceptrons": Group(
+        _VECTORIZED,
+        _under(f"{NODE}/nn", "gs_product.c simd/gs_dense_lanes.c simd/gs_masked_product.c simd/gs_perceptron_lanes.c"),
+        depends_on_lanes=True,
+    ),
     "extensions": Group(
         _VECTORIZED,
         (

@@ -110,6 +110,10 @@ size_t gs_optimizer_floats(const gs_optimizer_t *optimizer, uint32_t parameters)
 void gs_optimizer_reset(const gs_optimizer_t *optimizer, uint32_t parameters, float *state);
 void gs_optimizer_step(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g,
                        float *state);
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
+                  float *logits, float *scratch);
+void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
+                   float *g, float *scratch);
 """
 
 
@@ -185,5 +189,6 @@ class Parts:
 def load(name: str, layers: bool = True) -> Parts:
     """Build the modules and load them. The layers take most of the compiler's time, and few tests call them."""
     build = BUILDS[name]
-    sources = [*BASE, *(LAYERS if layers else ()), Path(__file__).with_name("parts.c")]
+    here = Path(__file__).parent
+    sources = [*BASE, *((*LAYERS, here / "parts_perceptron.c") if layers else ()), here / "parts.c"]
     return Parts(*shared_library("parts", sources, CDEF, build.flags, compiler=find_compiler(build.compiler)))

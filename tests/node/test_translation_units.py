@@ -119,7 +119,7 @@ def test_a_cnn_after_a_perceptron_gets_optimized_layers(calls, where):
         return calls.levels()
 
     first = build("digits_gist.toml")
-    assert (first["gs_perceptron_lanes.c"], first["gs_conv_lanes.c"], first["gs_nn.c"]) == ("-O3", "-O0", "-O1")
+    assert (first["gs_perceptron_lanes.c"], first["gs_conv_lanes.c"], first["gs_nn.c"]) == ("-O2", "-O0", "-O1")
     second = build("digits_cnn.toml")
     assert (second["gs_conv_lanes.c"], second["gs_pool.c"], second["gs_nn.c"]) == ("-O3", "-O3", "-O2")
     assert "gs_round.c" not in second

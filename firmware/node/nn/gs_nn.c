@@ -144,6 +144,12 @@ void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *ba
         return;
     }
 #endif
+#if GS_LANES > 1
+    if (perceptron) {
+        gs_perceptron_measure(model, w, batch, loss, sums, scratch);
+        return;
+    }
+#endif
     gs_sparse_choice_t choices[CHOICES] = {{0}};
     float *values = perceptron ? scratch : aligned_values(model, scratch);
     const pass_t pass = {model, w, NULL, values, values + shared_at(model), choices};

@@ -33,6 +33,12 @@ void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scrat
 void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS],
                    float *scratch);
 
+/* How many of `left` samples gs_nn_measure takes in one call, with the scratch for batches of `batch`. */
+static inline uint32_t gs_nn_measured_at_once(const gs_model_t *model, uint32_t batch, uint32_t left)
+{
+    return (GS_LANES > 1 && gs_model_is_perceptron(model)) || left < batch ? left : batch;
+}
+
 /* The correct predictions that the sums count; 0 for any other task than classification. */
 static inline uint32_t gs_nn_correct(const gs_model_t *model, const float sums[GS_SUMS])
 {

@@ -24,8 +24,8 @@ static inline uint32_t gs_perceptron_rows(const gs_model_t *model, uint32_t coun
     return rows;
 }
 
-/* Floats of scratch for batches of up to `count`: the activations of all layers, and room for products. Input
-   features are converted on the way and never held as floats. */
+/* Floats of scratch for batches of up to `count`: the activations of all layers, and room for products. Without
+   vectors, input features are converted on the way and never held as floats. */
 size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count);
 
 /* Compute the activations; returns the logits [classes][gs_perceptron_row], in the scratch. */
@@ -38,7 +38,27 @@ const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *bat
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
 
-#if GS_LANES == 1
+#if GS_LANES > 1
+/* gs_nn_measure for any number of samples, in the scratch of any batch size. */
+void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
+                           float *scratch);
+
+/* Steps of SGD without momentum or weight decay. */
+typedef struct {
+    const gs_samples_t *samples;
+    const uint16_t *(*next_rows)(void *ctx); /* the samples of the next batch */
+    void *ctx;
+    uint32_t batch;
+    uint32_t steps;
+    float rate; /* one that gs_perceptron_can_descend accepts */
+} gs_descent_t;
+
+bool gs_perceptron_can_descend(float rate);
+
+/* Take the steps, and add each one's loss to *loss. The bits are those of gs_nn_gradient and gs_optimizer_step, but no
+   gradient is stored, and weights whose gradient is zero are not touched. */
+void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch);
+#else
 /* Add the gradient by a layer's weights to a product whose b is the panel and whose columns are inputs, from number `from`
    on; of dz[outputs][samples] and x[fan_in][samples]. Where x is NULL the batch is read, and the panel's other columns must
    have a value. */

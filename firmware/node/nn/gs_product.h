@@ -35,10 +35,7 @@ typedef struct {
     size_t c_r;
     uint32_t rows;
     uint32_t terms;
-    uint32_t width;         /* GS_LANES or GS_PANEL_COLUMNS */
-    bool fresh;             /* c is taken for 0 */
-    const uint32_t *a_rows; /* where rows of a begin, instead of r * a_r; or NULL */
-    const uint32_t *b_rows; /* where rows of b begin, instead of k * b_k; or NULL */
+    uint32_t width; /* GS_LANES or GS_PANEL_COLUMNS */
 } gs_product_t;
 
 void gs_product_add(const gs_product_t *product);

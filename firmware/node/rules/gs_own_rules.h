@@ -38,6 +38,13 @@ static inline bool gs_rules_exist(const gs_config_t *config)
 #endif
 }
 
+/* Whether the node has rules that see or change its gradient. */
+static inline bool gs_rules_see_gradient(const gs_node_t *node)
+{
+    const gs_rules_t *rules = node->port.rules;
+    return gs_rules_exist(&node->config) && (rules->policy.see_gradient || rules->schedule.see_gradient);
+}
+
 /* As gs_node_first_gradient, and let the rules, which must exist, see and change the result. */
 float gs_rules_gradient(gs_node_t *node, const gs_batch_t *batch);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../../base/gs_inline.h"
+#include "../gs_below.h"
 #include "../gs_product.h"
 
 #if GS_LANES > 1
@@ -66,6 +67,58 @@ GS_INLINE void gs_lanes_put(float *to, const gs_lanes_t *lanes, uint32_t count)
     } else {
         gs_lanes_copy(to, (const float *)lanes, count);
     }
+}
+
+/* Load the first `count` lanes without reading past them; all if it is more. The others are 0. */
+GS_INLINE gs_lanes_t gs_lanes_load_some(const float *from, uint32_t count)
+{
+    gs_lanes_t lanes = {0};
+    if (count >= GS_LANES) {
+        return gs_lanes_load(from);
+    }
+    gs_lanes_copy((float *)&lanes, from, count);
+    return lanes;
+}
+
+/* gs_below_take for the first `count` lanes; all if it is more. */
+GS_INLINE void gs_lanes_take(const gs_below_t *below, size_t at, const gs_lanes_t *gradients, uint32_t count)
+{
+    const gs_lanes_t sum = below->others ? gs_lanes_load(below->others + at) + *gradients : *gradients;
+    const gs_lanes_t result = below->relu ? GS_LANES_GATE(gs_lanes_load(below->values + at), sum) : sum;
+    gs_lanes_put(below->values + at, &result, count);
+}
+
+GS_INLINE gs_lanes_t gs_lanes_all(float value)
+{
+    return value - (gs_lanes_t){0}; /* An addition would turn -0 into +0. */
+}
+
+/* A bit for each lane of a mask. */
+GS_INLINE uint32_t gs_lanes_bits(const gs_lanes_mask_t *mask)
+{
+#if GS_LANES == 8 && defined(__AVX__)
+    return (uint32_t)__builtin_ia32_movmskps256((gs_lanes_t)*mask);
+#elif GS_LANES == 16 && defined(__AVX512DQ__)
+    return __builtin_ia32_cvtd2mask512(*mask);
+#else
+    uint32_t bits = 0;
+    for (uint32_t i = 0; i < GS_LANES; ++i) {
+        bits |= (uint32_t)(*mask)[i] & 1u << i;
+    }
+    return bits;
+#endif
+}
+
+/* The vectors that hold `floats` floats. */
+GS_INLINE size_t gs_lanes_count(size_t floats)
+{
+    return (floats + GS_LANES - 1) / GS_LANES;
+}
+
+/* The first address from `floats` on at which a vector is aligned. */
+GS_INLINE float *gs_lanes_aligned(float *floats)
+{
+    return floats + (0 - (uintptr_t)floats) % sizeof(gs_lanes_t) / sizeof *floats;
 }
 
 #endif

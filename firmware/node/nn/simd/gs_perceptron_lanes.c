@@ -1,282 +1,248 @@
-#include "../gs_perceptron.h"
-
+/* gs_perceptron.h for processors with vectors: the order of the layers, and their memory. */
+#include "../../base/gs_bytes.h"
+#include "../tasks/gs_task.h"
+#include "gs_dense_lanes.h"
 #include "gs_lanes.h"
-#include "gs_turn.h"
 
-#if GS_LANES > 1 /* else gs_perceptron.c, which needs less memory */
+#if GS_LANES > 1 /* Otherwise gs_perceptron.c is used, which needs less memory. */
 
-/* Samples stand one below the other, each with what a layer puts out side by side, padded to whole vectors. So does the
-   batch. Products read all as it stands but W, on the way up, or the samples of the last layer. */
+#define MEASURED_AT_ONCE 32u /* Their sums and a panel of weights stay in the level 1 cache. */
 
-#define TURNED_INPUTS 128u /* inputs whose weights are turned at a time: a panel of them stays in the nearest cache */
+/* Where the parts of the scratch begin, in floats. */
+typedef struct {
+    size_t by_output;
+    size_t slopes[2]; /* of a layer's outputs and inputs, in turns */
+    size_t values;    /* the inputs of each layer */
+    size_t transposed;
+    size_t end;
+} layout_t;
 
-/* Logits stand class by class, as gs_loss.h wants them. The gradients by them are turned back by fours. */
-static uint32_t logits_rows(uint32_t classes)
+static layout_t layout_for(const gs_model_t *model, uint32_t count)
 {
-    return (classes + 3) / 4 * 4;
+    const uint32_t most = gs_perceptron_rows(model, 0, 0);
+    const size_t samples = gs_perceptron_row(count);
+    const size_t outputs = samples * gs_perceptron_row(most);
+    layout_t at = {.by_output = gs_dense_scratch_floats(most > model->inputs ? most : model->inputs, count)};
+    at.slopes[0] = at.by_output + outputs;
+    at.slopes[1] = at.slopes[0] + outputs;
+    at.transposed = at.values = at.slopes[1] + outputs;
+    for (uint32_t l = 0; l < model->layers; ++l) {
+        at.transposed += samples * gs_perceptron_row(gs_layer_inputs(&model->layer[l]));
+    }
+    at.end = at.transposed + model->inputs * gs_perceptron_row(model->layer->outputs);
+    return at;
 }
 
-static size_t logits_floats(const gs_model_t *model, uint32_t count)
-{
-    return logits_rows(model->classes) * gs_perceptron_row(count);
-}
-
-/* Scratch: the logits, two panels, the batch, and the output of every layer, which on the way back gives its place to the
-   gradient by it. */
 size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count)
 {
-    size_t each = gs_perceptron_row(model->inputs);
-    for (uint32_t l = 0; l < model->layers; ++l) {
-        each += gs_perceptron_row(model->layer[l].outputs);
-    }
-    return logits_floats(model, count) +
-           2 * (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, count, TURNED_INPUTS) + count * each;
+    const size_t end = layout_for(model, count > MEASURED_AT_ONCE ? count : MEASURED_AT_ONCE).end;
+    return GS_LANES + end + GS_MASKED_TERMS; /* for alignment, and for masks that read past a row */
 }
 
-/* Numbers of a batch, [samples][row]. */
+/* A batch on its way through the layers. Only the first layer may have its weights transposed. */
 typedef struct {
-    float *at;
-    size_t row;
-    uint32_t width; /* the rest of a row is padding */
-    uint32_t *rows; /* where each begins, if not every `row`; else NULL */
-} values_t;
+    const gs_model_t *model;
+    const float *w;
+    layout_t at;
+    size_t room; /* for samples in each part */
+    gs_dense_t first;
+} batch_pass_t;
 
-/* Where a pass works: values[0] are the batch, then come what the layers put out. */
-typedef struct {
-    uint32_t samples;
-    float *panel[2];
-    values_t values[GS_LAYERS_ROOM + 1];
-} place_t;
-
-/* Whether samples stand as products read them. A single layer turns them. */
-static bool reads_in_place(const gs_model_t *model, const gs_samples_t *samples)
+static batch_pass_t begin_pass(const gs_model_t *model, const float *w, uint32_t count, float *scratch)
 {
-    return model->layers > 1 && samples->type == GS_FEATURE_F32 && model->inputs % GS_LANES == 0 &&
-           (uintptr_t)samples->features % sizeof(float) == 0;
+    const layout_t at = layout_for(model, count);
+    scratch = gs_lanes_aligned(scratch);
+    const gs_dense_t first = {.samples = count,
+                              .x = {scratch + at.values, model->inputs, false},
+                              .outputs = model->layer->outputs,
+                              .w = w,
+                              .by_output = scratch + at.by_output,
+                              .scratch = scratch};
+    return (batch_pass_t){model, w, at, gs_perceptron_row(count), first};
 }
 
-static void lay_out(const gs_model_t *model, const gs_batch_t *batch, float *scratch, place_t *place)
+static size_t floats_of(const batch_pass_t *pass, uint32_t width)
 {
-    const size_t floats = (size_t)GS_PANEL_COLUMNS * gs_perceptron_rows(model, batch->count, TURNED_INPUTS);
-    uint32_t width = model->inputs;
-    float *at = scratch + logits_floats(model, batch->count);
-    place->samples = batch->count;
-    place->panel[0] = at;
-    place->panel[1] = at + floats;
-    at += 2 * floats;
-    for (uint32_t l = 0; l <= model->layers; width = model->layer[l++].outputs) {
-        const size_t row = gs_perceptron_row(width);
-        place->values[l] = (values_t){at, row, width, NULL};
-        at += batch->count * row;
-    }
-    if (reads_in_place(model, batch->samples)) { /* they are only read */
-        place->values[0].rows = (uint32_t *)(void *)place->values[0].at;
-        place->values[0].at = (float *)(uintptr_t)batch->samples->features;
-    }
+    return pass->first.samples * gs_perceptron_row(width);
 }
 
-/* Copy the batch, or note where it is. */
-static void read_batch(const gs_batch_t *batch, const values_t *x)
+/* Where the outputs of a hidden layer lie, which are the inputs of the next. */
+static float *outputs_of(const batch_pass_t *pass, const gs_dense_t *dense)
 {
-    for (uint32_t s = 0; s < batch->count; ++s) {
-        const size_t at = (size_t)gs_batch_row(batch, s) * x->width;
-        if (x->rows) {
-            x->rows[s] = (uint32_t)at;
-        } else {
-            gs_samples_read(batch->samples, at, x->width, x->at + s * x->row);
-        }
-    }
+    return dense->x.at + pass->room * gs_perceptron_row(dense->x.width);
 }
 
-/* Set columns of all samples to the biases, and padding to 0. */
-static void begin_outputs(const place_t *place, const float *bias, uint32_t columns, float *z, size_t row)
+static gs_dense_t later_layer(const batch_pass_t *pass, uint32_t l, float *inputs)
 {
-    float start[GS_PANEL_COLUMNS] = {0};
-    gs_lanes_copy(start, bias, columns);
-    for (uint32_t from = 0; from < columns; from += GS_LANES) {
-        const gs_lanes_t lanes = gs_lanes_load(start + from);
-        for (uint32_t s = 0; s < place->samples; ++s) {
-            memcpy(z + s * row + from, &lanes, sizeof lanes);
-        }
+    gs_dense_t dense = pass->first;
+    dense.x = (gs_dense_rows_t){inputs, pass->model->layer[l - 1].outputs, false};
+    dense.outputs = pass->model->layer[l].outputs;
+    dense.w = pass->w + pass->model->layer[l].at;
+    dense.transposed = NULL;
+    return dense;
+}
+
+static float *inputs_of(const batch_pass_t *pass, uint32_t l)
+{
+    float *inputs = pass->first.x.at;
+    for (uint32_t below = 0; below < l; ++below) {
+        inputs += pass->room * gs_perceptron_row(gs_layer_inputs(&pass->model->layer[below]));
+    }
+    return inputs;
+}
+
+/* Read the samples of a batch from number `first` on. */
+static void read_samples(const batch_pass_t *pass, const gs_batch_t *batch, uint32_t first)
+{
+    const gs_dense_rows_t *x = &pass->first.x;
+    const size_t row = gs_perceptron_row(x->width);
+    for (uint32_t s = 0; s < pass->first.samples; ++s) {
+        gs_lanes_put(x->at + (s + 1) * row - GS_LANES, &(gs_lanes_t){0}, GS_LANES);
+        gs_samples_read(batch->samples, (size_t)gs_batch_row(batch, first + s) * x->width, x->width, x->at + s * row);
     }
 }
 
-/* z = W x + b, then ReLU where asked for. */
-static void dense(const place_t *place, const float *weights, const float *bias, const values_t *x, const values_t *z,
-                  bool relu)
+static bool has_moderate_samples(const batch_pass_t *pass, const gs_samples_t *samples)
 {
-    const uint32_t strip = x->width < TURNED_INPUTS ? x->width : TURNED_INPUTS;
-    float *panel = place->panel[0];
-    for (uint32_t o = 0; o < z->width; o += GS_PANEL_COLUMNS) {
-        const uint32_t columns = gs_panel_columns(z->width, o);
-        const uint32_t width = gs_panel_width(columns);
-        begin_outputs(place, bias + o, columns, z->at + o, z->row);
-        if (columns < width) {
-            memset(panel, 0, (size_t)strip * width * sizeof *panel);
-        }
-        for (uint32_t from = 0; from < x->width; from += strip) {
-            const uint32_t terms = x->width - from < strip ? x->width - from : strip;
-            gs_turn(weights + (size_t)o * x->width + from, x->width, columns, terms, panel, width);
-            gs_product_add(&(gs_product_t){.c = z->at + o,
-                                           .a = x->at + from,
-                                           .b = panel,
-                                           .a_k = 1,
-                                           .a_r = x->row,
-                                           .a_rows = x->rows,
-                                           .b_k = width,
-                                           .c_r = z->row,
-                                           .rows = place->samples,
-                                           .terms = terms,
-                                           .width = width});
-        }
-    }
-    float *out = z->at;
-    const size_t count = relu ? place->samples * z->row : 0;
-    for (size_t i = 0; i < count; ++i) {
-        out[i] = out[i] > 0.0f ? out[i] : 0.0f;
+    const float extremes[2] = {samples->offset, 255.0f * samples->scale + samples->offset};
+    return samples->type == GS_FEATURE_U8 ? gs_are_moderate(extremes, 2)
+                                          : gs_are_moderate(pass->first.x.at, floats_of(pass, pass->first.x.width));
+}
+
+/* Keep the values where the gate is positive: a ReLU, or its gradient. */
+static void apply_gate(float *values, const float *gate, size_t count)
+{
+    for (size_t i = 0; i < count; i += GS_LANES) {
+        const gs_lanes_t passed = GS_LANES_GATE(gs_lanes_load(gate + i), gs_lanes_load(values + i));
+        gs_lanes_put(values + i, &passed, GS_LANES);
     }
 }
 
-/* The same of the last layer, as losses want it: z[class][row], a sample beside the other. So the samples are turned, and
-   classes, which seldom fill vectors, are not padded. */
-static void dense_by_class(const place_t *place, const float *weights, const float *bias, const values_t *x,
-                           uint32_t classes, float *z, size_t row)
+static float *pass_forward(const batch_pass_t *pass)
 {
-    const uint32_t strip = x->width < TURNED_INPUTS ? x->width : TURNED_INPUTS;
-    float *panel = place->panel[0];
-    for (uint32_t c = 0; c < logits_rows(classes); ++c) {
-        for (size_t s = 0; s < row; ++s) {
-            z[c * row + s] = c < classes ? bias[c] : 0.0f;
+    gs_dense_t dense = pass->first;
+    for (uint32_t l = 1; l < pass->model->layers; ++l) {
+        float *z = outputs_of(pass, &dense);
+        gs_dense_outputs(&dense, z, false);
+        if (pass->model->layer[l - 1].relu) {
+            apply_gate(z, z, floats_of(pass, dense.outputs));
         }
+        dense = later_layer(pass, l, z);
     }
-    for (uint32_t s = 0; s < place->samples; s += GS_PANEL_COLUMNS) {
-        const uint32_t columns = gs_panel_columns(place->samples, s);
-        const uint32_t width = gs_panel_width(columns);
-        if (columns < width) {
-            memset(panel, 0, (size_t)strip * width * sizeof *panel);
-        }
-        for (uint32_t from = 0; from < x->width; from += strip) {
-            const uint32_t terms = x->width - from < strip ? x->width - from : strip;
-            gs_turn(x->at + s * x->row + from, x->row, columns, terms, panel, width);
-            gs_product_add(&(gs_product_t){.c = z + s,
-                                           .a = weights + from,
-                                           .b = panel,
-                                           .a_k = 1,
-                                           .a_r = x->width,
-                                           .b_k = width,
-                                           .c_r = row,
-                                           .rows = classes,
-                                           .terms = terms,
-                                           .width = width});
-        }
-    }
+    gs_dense_outputs(&dense, dense.scratch + pass->at.slopes[0], true);
+    return dense.by_output;
 }
 
-/* g[out][in] and, behind it, g[out] of a layer from dz and its inputs (SPEC.md 3.6). */
-static void gradient_of_layer(const place_t *place, const values_t *dz, const values_t *x, float *g)
+/* `target` and `rate` are those of gs_dense_gradient, for the whole model. */
+static void pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float *target, const float *rate)
 {
-    float *g_bias = g + (size_t)x->width * dz->width;
-    for (uint32_t from = 0; from < x->width; from += GS_PANEL_COLUMNS) {
-        const uint32_t columns = gs_panel_columns(x->width, from);
-        const uint32_t width = gs_panel_width(columns);
-        const bool whole = columns == width; /* else the last columns would reach into the next row */
-        float *sums = whole ? g + from : place->panel[0];
-        gs_product_add(&(gs_product_t){.c = sums,
-                                       .a = dz->at,
-                                       .b = x->at + from,
-                                       .a_k = dz->row,
-                                       .a_r = 1,
-                                       .b_k = x->row,
-                                       .b_rows = x->rows,
-                                       .c_r = whole ? x->width : width,
-                                       .rows = dz->width,
-                                       .terms = place->samples,
-                                       .width = width,
-                                       .fresh = true});
-        for (uint32_t o = 0; !whole && o < dz->width; ++o) {
-            gs_lanes_copy(g + (size_t)o * x->width + from, sums + (size_t)o * width, columns);
+    const gs_model_t *model = pass->model;
+    float *const scratch = pass->first.scratch;
+    pass->first.x.is_moderate = has_moderate_samples(pass, samples);
+    for (uint32_t l = model->layers; l-- > 0;) {
+        gs_dense_t later = l > 0 ? later_layer(pass, l, inputs_of(pass, l)) : pass->first;
+        gs_dense_rows_t dz = {scratch + pass->at.slopes[l % 2], later.outputs, false};
+        if (l == model->layers - 1) {
+            gs_dense_rows_of_outputs(&later, dz.at);
         }
-    }
-    for (uint32_t o = 0; o < dz->width; o += GS_LANES) {
-        gs_lanes_t sum = {0};
-        for (uint32_t s = 0; s < place->samples; ++s) {
-            sum = sum + gs_lanes_load(dz->at + s * dz->row + o);
-        }
-        gs_lanes_put(g_bias + o, &sum, dz->width - o);
-    }
-}
-
-/* Turn the inputs x of a layer into the gradient by what came before their ReLU, from dz. */
-static void gradient_of_input(const place_t *place, const float *weights, const values_t *dz, const values_t *x,
-                              bool relu)
-{
-    float *sums = place->panel[1];
-    for (uint32_t from = 0; from < x->width; from += GS_PANEL_COLUMNS) {
-        const uint32_t columns = gs_panel_columns(x->width, from);
-        const uint32_t width = gs_panel_width(columns);
-        const bool whole = columns == width; /* else the last vector would reach behind the weights */
-        for (uint32_t o = 0; !whole && o < dz->width; ++o) {
-            gs_lanes_copy(place->panel[0] + (size_t)o * width, weights + (size_t)o * x->width + from, columns);
-        }
-        gs_product_add(&(gs_product_t){.c = sums,
-                                       .a = dz->at,
-                                       .b = whole ? weights + from : place->panel[0],
-                                       .a_k = 1,
-                                       .a_r = dz->row,
-                                       .b_k = whole ? x->width : width,
-                                       .c_r = width,
-                                       .rows = place->samples,
-                                       .terms = dz->width,
-                                       .width = width,
-                                       .fresh = true});
-        for (uint32_t s = 0; s < place->samples; ++s) {
-            float *inputs = x->at + s * x->row + from;
-            const float *gradients = sums + (size_t)s * width;
-            for (uint32_t i = 0; i < width; i += GS_LANES) {
-                const gs_lanes_t all = gs_lanes_load(gradients + i);
-                const gs_lanes_t passed = relu ? GS_LANES_GATE(gs_lanes_load(inputs + i), all) : all;
-                gs_lanes_put(inputs + i, &passed, GS_LANES);
+        dz.is_moderate = gs_are_moderate(dz.at, floats_of(pass, dz.width));
+        if (l > 0) {
+            float *dx = scratch + pass->at.slopes[1 - l % 2];
+            const size_t count = floats_of(pass, later.x.width);
+            later.x.is_moderate = gs_are_moderate(later.x.at, count);
+            gs_dense_input_slopes(&later, &dz, dx);
+            if (model->layer[l - 1].relu) {
+                apply_gate(dx, later.x.at, count);
             }
         }
+        gs_dense_gradient(l > 0 ? &later : &pass->first, &dz, target + model->layer[l].at, rate);
+    }
+}
+
+/* Keep the first layer transposed for the next batches, if that pays for samples like those that were just read. */
+static void prepare_for(batch_pass_t *pass, uint32_t batches, bool trains)
+{
+    if (batches > 1 && gs_dense_gains_by_transposing(&pass->first, batches, trains)) {
+        gs_dense_transpose(&pass->first, pass->first.scratch + pass->at.transposed);
     }
 }
 
 float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *scratch)
 {
-    place_t place;
-    lay_out(model, batch, scratch, &place);
-    read_batch(batch, place.values);
-    const values_t *x = place.values;
-    const gs_layer_t *layer = model->layer;
-    for (; layer < model->layer + model->layers - 1; ++layer, ++x) {
-        dense(&place, w + layer->at, w + layer->at + layer->weights, x, x + 1, layer->relu);
-    }
-    dense_by_class(&place, w + layer->at, w + layer->at + layer->weights, x, model->classes, scratch,
-                   gs_perceptron_row(batch->count));
-    return scratch;
+    const batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
+    read_samples(&pass, batch, 0);
+    return pass_forward(&pass);
 }
 
 const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *batch, float *scratch, uint32_t l,
                                   uint32_t s, size_t *stride)
 {
-    place_t place;
-    lay_out(model, batch, scratch, &place);
+    const batch_pass_t pass = begin_pass(model, NULL, batch->count, scratch);
     *stride = 1;
-    return place.values[l + 1].at + s * place.values[l + 1].row;
+    return inputs_of(&pass, l + 1) + s * gs_perceptron_row(model->layer[l].outputs);
 }
 
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch)
 {
-    place_t place;
-    lay_out(model, batch, scratch, &place);
-    const values_t *dz = &place.values[model->layers];
-    gs_turn(scratch, gs_perceptron_row(batch->count), logits_rows(dz->width), batch->count, dz->at, dz->row);
-    for (uint32_t l = model->layers; l-- > 0; --dz) {
-        const gs_layer_t *layer = &model->layer[l];
-        gradient_of_layer(&place, dz, dz - 1, g + layer->at);
-        if (l > 0) {
-            gradient_of_input(&place, w + layer->at, dz, dz - 1, model->layer[l - 1].relu);
+    batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
+    pass_backward(&pass, batch->samples, g, NULL);
+}
+
+/* The logits of up to GS_LANES samples from number s of the pass on, which began at number `first` of the batch. */
+static gs_outputs_t logits_from(const batch_pass_t *pass, const gs_batch_t *batch, uint32_t first, uint32_t s)
+{
+    const uint32_t left = pass->first.samples - s;
+    return (gs_outputs_t){pass->model,
+                          batch,
+                          first + s,
+                          left < GS_LANES ? left : GS_LANES,
+                          pass->first.by_output + s,
+                          gs_perceptron_row(pass->first.samples)};
+}
+
+void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
+                           float *scratch)
+{
+    batch_pass_t pass = begin_pass(model, w, MEASURED_AT_ONCE, scratch);
+    for (uint32_t first = 0; first < batch->count; first += MEASURED_AT_ONCE) {
+        pass.first.samples = gs_panel_next(batch->count, first, MEASURED_AT_ONCE);
+        read_samples(&pass, batch, first);
+        if (first == 0) {
+            prepare_for(&pass, (batch->count - 1) / MEASURED_AT_ONCE + 1, false);
         }
+        (void)pass_forward(&pass);
+        for (uint32_t s = 0; s < pass.first.samples; s += GS_LANES) {
+            const gs_outputs_t out = logits_from(&pass, batch, first, s);
+            gs_task_of(model)->evaluate(&out, loss, sums);
+        }
+    }
+}
+
+bool gs_perceptron_can_descend(float rate)
+{
+    return gs_are_moderate(&rate, 1) && gs_bits_of(rate) >> 31 == 0;
+}
+
+void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch)
+{
+    batch_pass_t pass = begin_pass(model, w, descent->batch, scratch);
+    for (uint32_t step = 0; step < descent->steps; ++step) {
+        const gs_batch_t batch = {descent->samples, descent->next_rows(descent->ctx), 0, descent->batch, NULL};
+        float sum = 0.0f;
+        read_samples(&pass, &batch, 0);
+        if (step == 0) {
+            prepare_for(&pass, descent->steps, true);
+        }
+        (void)pass_forward(&pass);
+        for (uint32_t s = 0; s < batch.count; s += GS_LANES) {
+            const gs_outputs_t out = logits_from(&pass, &batch, 0, s);
+            gs_task_gradient(&out, 1.0f / (float)batch.count, &sum);
+        }
+        *loss = *loss + sum / (float)batch.count;
+        pass_backward(&pass, batch.samples, w, &descent->rate);
+    }
+    if (pass.first.transposed) {
+        gs_dense_transpose_back(&pass.first, w);
     }
 }
 

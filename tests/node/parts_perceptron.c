@@ -1,0 +1,52 @@
+/* Call a perceptron as a node does, whether the build has vectors or not. */
+#include "gs_nn.h"
+#include "gs_optimizer.h"
+
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
+                  float *logits, float *scratch);
+void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
+                   float *g, float *scratch);
+
+/* Write the logits of the first `count` samples. */
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
+                  float *logits, float *scratch)
+{
+#if GS_LANES > 1
+    float unused[1 + GS_SUMS] = {0};
+    const gs_soft_t soft = {.outputs = logits};
+    gs_nn_measure(model, w, &(gs_batch_t){samples, NULL, 0, gs_nn_measured_at_once(model, batch, count), &soft}, unused,
+                  unused + 1, scratch);
+#else
+    (void)batch;
+    for (uint32_t s = 0; s < count; ++s, logits += model->classes) {
+        const float *z = gs_perceptron_forward(model, w, &(gs_batch_t){samples, NULL, s, 1, NULL}, scratch);
+        memcpy(logits, z, model->classes * sizeof *z);
+    }
+#endif
+}
+
+static const uint16_t *parts_next_rows(void *ctx)
+{
+    gs_batch_t *batch = ctx;
+    batch->rows += batch->count;
+    return batch->rows - batch->count;
+}
+
+/* Take steps of plain SGD. The rows of further batches follow those of the first. */
+void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
+                   float *g, float *scratch)
+{
+    gs_batch_t next = *first;
+#if GS_LANES > 1
+    if (gs_perceptron_can_descend(rate)) {
+        const gs_descent_t descent = {next.samples, parts_next_rows, &next, next.count, steps, rate};
+        gs_perceptron_descend(model, w, &descent, loss, scratch);
+        return;
+    }
+#endif
+    for (uint32_t step = 0; step < steps; ++step) {
+        const gs_batch_t batch = {next.samples, parts_next_rows(&next), 0, next.count, NULL};
+        *loss = *loss + gs_nn_gradient(model, w, &batch, NULL, 0, g, scratch);
+        gs_optimizer_step(&(gs_optimizer_t){.kind = GS_OPTIMIZER_SGD}, model->parameters, rate, w, g, NULL);
+    }
+}
