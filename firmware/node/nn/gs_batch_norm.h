@@ -8,6 +8,7 @@
 #include "esp32s3/gs_channels.h"
 #include "gs_below.h"
 #include "gs_model.h"
+#include "simd/gs_lanes.h"
 
 enum { GS_NORMAL_ROWS = 3, GS_BATCH_NORM_ROWS = 4 }; /* of C floats: in a gs_normal_t, and in the scratch */
 
@@ -152,6 +153,19 @@ static inline void gs_batch_norm_gradient(const gs_layer_t *layer, gs_normal_t n
         gs_channels_gradient(&norm, dz, x, own, own_beta, NULL);
         gs_loop_add(scratch, scratch, 1.0f, own_beta, layer->channels);
         gs_loop_add(scratch + channels, scratch + channels, 1.0f, own, layer->channels);
+#elif GS_LANES > 1
+        for (size_t c = 0; c < channels; c += GS_LANES) {
+            const gs_lanes_t mean = gs_lanes_load(normal.mean + c);
+            const gs_lanes_t r = gs_lanes_load(normal.r + c);
+            gs_lanes_t sums[2] = {{0}};
+            for (size_t at = c, end = gs_layer_inputs(layer); at < end; at += channels) {
+                sums[0] = sums[0] + gs_lanes_load(dz + at);
+                sums[1] = sums[1] + gs_lanes_load(dz + at) * ((gs_lanes_load(x + at) - mean) * r);
+            }
+            gs_lanes_put(own + c, &sums[0], (uint32_t)(channels - c));
+            gs_lanes_put(own + channels + c, &sums[1], (uint32_t)(channels - c));
+        }
+        gs_row_add(scratch, own, 2 * channels);
 #else
         const size_t end = gs_layer_inputs(layer);
         memset(own, 0, 2 * channels * sizeof *own);
@@ -180,6 +194,21 @@ static inline void gs_batch_norm_pass_down(const gs_layer_t *layer, gs_normal_t 
 #if GS_TUNED
     const gs_channels_t norm = gs_normal_channels(layer, normal);
     gs_channels_pass_down(&norm, scratch, dz, below, true);
+#elif GS_LANES > 1
+    const size_t channels = layer->channels;
+    const size_t end = gs_layer_inputs(layer);
+    const float *x = below->values;
+    for (size_t at = 0; at < end; at += channels) {
+        for (size_t c = 0; c < channels; c += GS_LANES) {
+            const gs_lanes_t r = gs_lanes_load(normal.r + c);
+            const gs_lanes_t h = (gs_lanes_load(x + at + c) - gs_lanes_load(normal.mean + c)) * r;
+            const gs_lanes_t centred = gs_lanes_load(dz + at + c) - gs_lanes_load(scratch + c);
+            const gs_lanes_t dx =
+                (centred - h * gs_lanes_load(scratch + channels + c)) * (gs_lanes_load(normal.gamma + c) * r);
+            gs_lanes_put(dz + at + c, &dx, (uint32_t)(channels - c));
+        }
+    }
+    gs_lanes_take_all(below, 0, dz, end);
 #else
     const size_t channels = layer->channels;
     const size_t end = gs_layer_inputs(layer);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "gs_panel.h"
+#include "simd/gs_lanes.h"
 #include "simd/gs_turn.h"
 
 #define COLUMNS 32u /* inputs whose gradients are summed side by side */
@@ -14,28 +15,25 @@
 void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
 {
     const uint32_t inputs = gs_layer_inputs(layer);
-    uint32_t columns;
-    for (uint32_t o = 0; o < layer->outputs; o += columns) {
+    float panel[STRIP * GS_PANEL_COLUMNS] = {0};
+    for (uint32_t o = 0; o < layer->outputs; o += GS_PANEL_COLUMNS) {
+        const uint32_t columns = gs_panel_columns(layer->outputs, o);
         float sums[GS_PANEL_COLUMNS] = {0};
-        float panel[STRIP * GS_PANEL_COLUMNS] = {0};
-        columns = gs_panel_columns(layer->outputs, o);
-        const uint32_t width = gs_panel_width(columns);
         if (!layer->lacks_bias) {
-            memcpy(sums, w + layer->weights + o, columns * sizeof *sums);
+            gs_lanes_copy(sums, w + layer->weights + o, columns);
         }
+        gs_lanes_t pair[2] = {gs_lanes_load(sums), gs_lanes_load(sums + GS_LANES)};
         for (uint32_t from = 0; from < inputs; from += STRIP) {
             const uint32_t terms = inputs - from < STRIP ? inputs - from : STRIP;
-            gs_turn(w + (size_t)o * inputs + from, inputs, columns, terms, panel, width);
-            gs_product_add(&(gs_product_t){.c = sums,
-                                           .a = x + from,
-                                           .b = panel,
-                                           .a_k = 1,
-                                           .b_k = width,
-                                           .rows = 1,
-                                           .terms = terms,
-                                           .width = width});
+            gs_turn(w + (size_t)o * inputs + from, inputs, columns, terms, panel, GS_PANEL_COLUMNS);
+            for (size_t k = 0; k < terms; ++k) {
+                pair[0] = pair[0] + gs_lanes_load(panel + k * GS_PANEL_COLUMNS) * x[from + k];
+                pair[1] = pair[1] + gs_lanes_load(panel + k * GS_PANEL_COLUMNS + GS_LANES) * x[from + k];
+            }
         }
-        memcpy(z + o, sums, columns * sizeof *z);
+        gs_lanes_put(sums, &pair[0], GS_LANES);
+        gs_lanes_put(sums + GS_LANES, &pair[1], GS_LANES);
+        gs_lanes_copy(z + o, sums, columns);
     }
 }
 

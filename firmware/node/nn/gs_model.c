@@ -199,16 +199,6 @@ static void read_layer(gs_words_t *reader, uint32_t base, gs_model_t *model, uin
 
 /* --- the whole -------------------------------------------------------------------------------------------------- */
 
-static bool is_a_source(const gs_model_t *model, uint32_t l)
-{
-    for (uint32_t reader = l + 2; reader < model->layers; ++reader) {
-        if (gs_layer_has_source(&model->layer[reader]) && model->layer[reader].option == l) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool may_work_in_place(const gs_layer_t *layer)
 {
     return layer->kind == GS_KIND_FLATTEN || layer->kind == GS_KIND_DROPOUT;
@@ -255,7 +245,8 @@ static void list_values(gs_model_t *model, value_t values[GS_LAYERS_ROOM + 1])
     }
     for (uint32_t l = model->layers; l-- > 0;) {
         gs_layer_t *layer = &model->layer[l];
-        layer->in_place = may_work_in_place(layer) && !is_a_source(model, l) && !(l && is_a_source(model, l - 1));
+        layer->in_place =
+            may_work_in_place(layer) && !gs_model_is_source(model, l) && !(l && gs_model_is_source(model, l - 1));
         if (layer->kind == GS_KIND_MULTIPLY && layer->option < model->lowest && l > model->lowest) {
             values[layer->option + 1].last = UINT32_MAX; /* its backward pass reads the source */
         }

@@ -145,6 +145,17 @@ static inline bool gs_layer_has_source(const gs_layer_t *layer)
     return layer->kind == GS_KIND_ADD || layer->kind == GS_KIND_BRANCH || layer->kind == GS_KIND_MULTIPLY;
 }
 
+/* Whether a later layer has layer l as its source. */
+static inline bool gs_model_is_source(const gs_model_t *model, uint32_t l)
+{
+    for (uint32_t reader = l + 2; reader < model->layers; ++reader) {
+        if (gs_layer_has_source(&model->layer[reader]) && model->layer[reader].option == l) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The word rate24 as a fraction. */
 static inline float gs_layer_rate(const gs_layer_t *layer)
 {

@@ -15,6 +15,11 @@ size_t gs_nn_scratch_floats(const gs_model_t *model, uint32_t batch)
         return gs_perceptron_scratch_floats(model, batch);
     }
     if (!model->batchwise) {
+#if GS_LANES > 1
+        if (group_size(model, batch) > 1) {
+            return groups_floats(model, batch);
+        }
+#endif
         return shared_at(model) + shared_floats(model);
     }
     const uint64_t floats =

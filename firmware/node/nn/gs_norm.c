@@ -98,17 +98,6 @@ static void measure(const gs_layer_t *layer, const float *x, float *mean, float 
     invert(layer, r);
 }
 
-/* Up to LANES parameters, without reading past them. */
-GS_INLINE gs_lanes_t load_some(const float *from, uint32_t count)
-{
-    gs_lanes_t lanes = {0};
-    if (count >= LANES) {
-        return gs_lanes_load(from);
-    }
-    gs_lanes_copy((float *)&lanes, from, count);
-    return lanes;
-}
-
 void gs_norm_activate(const gs_layer_t *layer, const float *w, const float *x, float *z, float *scratch)
 {
     const size_t channels = layer->channels;
@@ -121,8 +110,8 @@ void gs_norm_activate(const gs_layer_t *layer, const float *w, const float *x, f
         const uint32_t count = (uint32_t)(channels - c);
         const gs_lanes_t middle = gs_lanes_load(mean + c);
         const gs_lanes_t scale = gs_lanes_load(r + c);
-        const gs_lanes_t gamma = load_some(w + c, count);
-        const gs_lanes_t beta = load_some(w + channels + c, count);
+        const gs_lanes_t gamma = gs_lanes_load_some(w + c, count);
+        const gs_lanes_t beta = gs_lanes_load_some(w + channels + c, count);
         for (size_t at = c; at < end; at += channels) {
             const gs_lanes_t sum = gamma * ((gs_lanes_load(x + at) - middle) * scale) + beta;
             const gs_lanes_t result = relu ? GS_LANES_GATE(sum, sum) : sum;
@@ -144,11 +133,11 @@ void gs_norm_pass_down(const gs_layer_t *layer, const float *w, const float *dz,
         const uint32_t count = (uint32_t)(channels - c);
         const gs_lanes_t middle = gs_lanes_load(mean + c);
         const gs_lanes_t scale = gs_lanes_load(r + c);
-        const gs_lanes_t gamma = load_some(w + c, count);
+        const gs_lanes_t gamma = gs_lanes_load_some(w + c, count);
         gs_lanes_t q_sum = {0};
         gs_lanes_t qh_sum = {0};
-        gs_lanes_t by_gamma = g ? load_some(g + c, count) : q_sum;
-        gs_lanes_t by_beta = g ? load_some(g + channels + c, count) : q_sum;
+        gs_lanes_t by_gamma = g ? gs_lanes_load_some(g + c, count) : q_sum;
+        gs_lanes_t by_beta = g ? gs_lanes_load_some(g + channels + c, count) : q_sum;
         for (size_t at = c; at < end; at += channels) {
             const gs_lanes_t h = (gs_lanes_load(x + at) - middle) * scale;
             const gs_lanes_t d = gs_lanes_load(dz + at);
@@ -176,16 +165,13 @@ void gs_norm_pass_down(const gs_layer_t *layer, const float *w, const float *dz,
         const uint32_t count = (uint32_t)(channels - c);
         const gs_lanes_t middle = gs_lanes_load(mean + c);
         const gs_lanes_t scale = gs_lanes_load(r + c);
-        const gs_lanes_t gamma = load_some(w + c, count);
+        const gs_lanes_t gamma = gs_lanes_load_some(w + c, count);
         const gs_lanes_t q_mean = gs_lanes_load(s1 + c);
         const gs_lanes_t qh_mean = gs_lanes_load(s2 + c);
-        for (size_t at = c; at < end; at += channels) { /* gs_below_take, a vector at a time */
-            const gs_lanes_t input = gs_lanes_load(x + at);
-            const gs_lanes_t h = (input - middle) * scale;
+        for (size_t at = c; at < end; at += channels) {
+            const gs_lanes_t h = (gs_lanes_load(x + at) - middle) * scale;
             const gs_lanes_t own = ((gs_lanes_load(dz + at) * gamma - q_mean) - h * qh_mean) * scale;
-            const gs_lanes_t sum = to.others ? gs_lanes_load(to.others + at) + own : own;
-            const gs_lanes_t result = to.relu ? GS_LANES_GATE(input, sum) : sum;
-            gs_lanes_put(to.values + at, &result, count);
+            gs_lanes_take(&to, at, &own, count);
         }
     }
 }

@@ -5,7 +5,9 @@
 #include "../base/gs_short_math.h"
 #include "esp32s3/gs_loops.h"
 #include "esp32s3/gs_sparse.h"
-#include "simd/gs_lanes.h"
+#include "simd/gs_windows.h"
+
+#if GS_LANES == 1 /* else gs_pool_lanes.c */
 
 /* Whether every input position is in one window, and every window is whole. */
 static bool is_tiled(const gs_axis_t *axis)
@@ -13,7 +15,7 @@ static bool is_tiled(const gs_axis_t *axis)
     return axis->before == 0 && axis->kernel == axis->stride && axis->out * axis->stride == axis->in;
 }
 
-#if GS_LANES > 1 || GS_TUNED
+#if GS_TUNED
 
 #define SIDE_BY_SIDE 4u /* channels that the loops over squares take at a time */
 
@@ -59,127 +61,6 @@ static void spread_over_squares(const gs_layer_t *layer, const float *dz, float 
 
 #endif
 
-#if GS_LANES > 1
-
-#define LANES ((uint32_t)GS_LANES)
-
-/* What one output reads. */
-typedef struct {
-    size_t first; /* number of the first position's first channel */
-    uint32_t height;
-    uint32_t width;
-} window_t;
-
-static window_t window_at(const gs_layer_t *layer, uint32_t v, uint32_t u)
-{
-    const gs_range_t k_ys = gs_axis_taps(&layer->y, v);
-    const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
-    const size_t y = v * layer->y.stride + k_ys.first - layer->y.before;
-    const size_t x = u * layer->x.stride + k_xs.first - layer->x.before;
-    return (window_t){(y * layer->x.in + x) * layer->channels, k_ys.end - k_ys.first, k_xs.end - k_xs.first};
-}
-
-/* Pool LANES channels of a window at x. POOL_MAX: *places is how far behind x each maximum is. */
-GS_INLINE gs_lanes_t pool(const gs_layer_t *layer, const window_t *window, const float *x, gs_lanes_mask_t *places)
-{
-    const bool is_max = layer->kind == GS_KIND_POOL_MAX;
-    gs_lanes_t result = is_max ? gs_lanes_load(x) : (gs_lanes_t){0};
-    *places = (gs_lanes_mask_t){0};
-    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
-        for (uint32_t k_x = 0; k_x < window->width; ++k_x) {
-            const uint32_t place = (k_y * layer->x.in + k_x) * layer->channels;
-            const gs_lanes_t value = gs_lanes_load(x + place);
-            if (is_max) {
-                const gs_lanes_mask_t greater = value > result;
-                result = (gs_lanes_t)GS_LANES_CHOOSE(greater, (gs_lanes_mask_t)value, (gs_lanes_mask_t)result);
-                *places = GS_LANES_CHOOSE(greater, (gs_lanes_mask_t){0} + (int32_t)place, *places);
-            } else {
-                result = result + value;
-            }
-        }
-    }
-    return is_max ? result : result / (float)(window->height * window->width);
-}
-
-void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
-{
-    if (averages_squares(layer)) {
-        average_squares(layer, x, z);
-        return;
-    }
-    for (uint32_t v = 0; v < layer->y.out; ++v) {
-        for (uint32_t u = 0; u < layer->x.out; ++u) {
-            const window_t window = window_at(layer, v, u);
-            for (uint32_t c = 0; c < layer->channels; c += LANES) {
-                gs_lanes_mask_t places;
-                const gs_lanes_t result = pool(layer, &window, x + window.first + c, &places);
-                gs_lanes_put(z + c, &result, layer->channels - c);
-            }
-            z += layer->channels;
-        }
-    }
-}
-
-/* Scratch on the way back: the gradient by the input, to which one window after the other adds. */
-size_t gs_pool_scratch_floats(const gs_layer_t *layer)
-{
-    return gs_layer_inputs(layer);
-}
-
-/* Add the gradients by the maxima where these came from. */
-static void add_to_maxima(const gs_layer_t *layer, const window_t *window, const float *dz, const float *x, float *dx)
-{
-    for (uint32_t first = 0; first < layer->channels; first += LANES) {
-        gs_lanes_mask_t places;
-        pool(layer, window, x + first, &places);
-        for (uint32_t c = first; c < layer->channels && c < first + LANES; ++c) {
-            float *to = dx + places[c - first] + c;
-            *to = *to + dz[c];
-        }
-    }
-}
-
-static void add_to_all(const gs_layer_t *layer, const window_t *window, const float *dz, float *dx)
-{
-    const float count = (float)(window->height * window->width);
-    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
-        for (uint32_t k_x = 0; k_x < window->width; ++k_x) {
-            float *to = dx + ((size_t)k_y * layer->x.in + k_x) * layer->channels;
-            for (uint32_t c = 0; c < layer->channels; ++c) {
-                to[c] = to[c] + dz[c] / count;
-            }
-        }
-    }
-}
-
-void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const gs_below_t *below, float *scratch)
-{
-    if (!below) {
-        return;
-    }
-    if (averages_squares(layer)) {
-        const bool is_direct = !below->relu && !below->others;
-        spread_over_squares(layer, dz, is_direct ? below->values : scratch);
-        gs_below_take(below, 0, scratch, is_direct ? 0 : gs_layer_inputs(layer));
-        return;
-    }
-    memset(scratch, 0, gs_layer_inputs(layer) * sizeof *scratch);
-    for (uint32_t v = 0; v < layer->y.out; ++v) {
-        for (uint32_t u = 0; u < layer->x.out; ++u) {
-            const window_t window = window_at(layer, v, u);
-            if (layer->kind == GS_KIND_POOL_MAX) {
-                add_to_maxima(layer, &window, dz, x + window.first, scratch + window.first);
-            } else {
-                add_to_all(layer, &window, dz, scratch + window.first);
-            }
-            dz += layer->channels;
-        }
-    }
-    gs_below_take(below, 0, scratch, gs_layer_inputs(layer));
-}
-
-#else
-
 /* Scratch on the way back: the channels of one position; POOL_MAX: also the tap that gave each output, and the greatest of all
    channels so far (in the place of that position, which comes later). */
 size_t gs_pool_scratch_floats(const gs_layer_t *layer)
@@ -215,17 +96,11 @@ static bool list_taps(const gs_layer_t *layer, uint32_t tap_bytes[GS_LOOP_TAPS])
     return taps <= GS_LOOP_TAPS;
 }
 
-/* Whether every window lies inside the input. */
-static bool is_whole(const gs_axis_t *axis)
-{
-    return axis->before == 0 && (axis->out - 1) * axis->stride + axis->kernel <= axis->in;
-}
-
 /* POOL_MAX with small windows in one loop per position. Returns false for other layers. */
 static bool pool_small(const gs_layer_t *layer, const float *x, float *z)
 {
     uint32_t tap_bytes[GS_LOOP_TAPS];
-    if (layer->kind != GS_KIND_POOL_MAX || !is_whole(&layer->y) || !is_whole(&layer->x) ||
+    if (layer->kind != GS_KIND_POOL_MAX || !gs_axis_is_whole(&layer->y) || !gs_axis_is_whole(&layer->x) ||
         !list_taps(layer, tap_bytes)) {
         return false;
     }

@@ -1,12 +1,15 @@
 #include "../gs_conv.h"
 
 #include "gs_conv_product.h"
+#include "gs_conv_sparse.h"
 #include "gs_lanes.h"
 #include "gs_turn.h"
+#include "gs_windows.h"
 
 #if GS_LANES > 1 /* else gs_conv.c and gs_depthwise.c, which need less memory */
 
-/* Any groups, depthwise layers too. All three products run over rectangles of positions whose windows have the same taps inside,
+/* CONV with channels in the lanes of vectors, for any groups. It computes every term, so it serves wherever
+   gs_interleaved.h and gs_conv_sparse.h decline. All three products run over rectangles of positions whose windows have the same taps inside,
    or of the positions that a tap reads: so nothing is added for padding. */
 
 static uint32_t group_inputs(const gs_layer_t *layer)
@@ -19,12 +22,6 @@ static uint32_t group_outputs(const gs_layer_t *layer)
     return layer->outputs / layer->option;
 }
 
-/* Numbers of one output's filter, [k_y][k_x][inputs of the group]. */
-static uint32_t filter_size(const gs_layer_t *layer)
-{
-    return layer->y.kernel * layer->x.kernel * group_inputs(layer);
-}
-
 /* Whether each position has the same matrix product of its own channels, and a row of that matrix fills whole vectors. */
 static bool is_pointwise(const gs_layer_t *layer)
 {
@@ -35,16 +32,15 @@ static bool is_pointwise(const gs_layer_t *layer)
 /* Floats of one line of the gradient by the input, with the padding that windows reach into. */
 static size_t padded_line(const gs_layer_t *layer)
 {
-    const uint32_t read = (layer->x.out - 1) * layer->x.stride + layer->x.kernel;
-    const uint32_t all = layer->x.before + layer->x.in;
-    return (size_t)(read > all ? read : all) * layer->channels;
+    return gs_axis_padded(&layer->x) * layer->channels;
 }
 
 /* Floats of the filters that pass a gradient down at a time: all of a depthwise layer, else a panel of a line of taps. */
 static size_t down_floats(const gs_layer_t *layer)
 {
     const size_t padded = (layer->channels + GS_PANEL_COLUMNS - 1) / GS_PANEL_COLUMNS * GS_PANEL_COLUMNS;
-    return gs_layer_is_depthwise(layer) ? filter_size(layer) * padded : GS_PANEL_COLUMNS * (size_t)group_outputs(layer);
+    return gs_layer_is_depthwise(layer) ? gs_filter_floats(layer) * padded
+                                        : GS_PANEL_COLUMNS * (size_t)group_outputs(layer);
 }
 
 static size_t padded_floats(const gs_layer_t *layer)
@@ -52,27 +48,27 @@ static size_t padded_floats(const gs_layer_t *layer)
     return layer->y.in * padded_line(layer);
 }
 
+#define CACHED_FLOATS 8192u /* about what the fastest cache holds */
+
+/* The samples from s on that the products take at once. Their values are read many times, and should stay in the cache,
+   unless the weights are what is expensive to read. */
+static gs_spacing_t at_once(const gs_layer_t *layer, gs_spacing_t samples, uint32_t s)
+{
+    const size_t floats = (size_t)gs_layer_inputs(layer) + gs_layer_outputs(layer);
+    const size_t most = (CACHED_FLOATS + 4 * (size_t)layer->weights) / floats + 1;
+    return (gs_spacing_t){most < samples.count - s ? (uint32_t)most : samples.count - s, samples.stride};
+}
+
 /* Scratch: a panel of filters, or of the gradients by them; or the filters that pass down and the gradients by the inputs, after
    which a vector may end. */
 size_t gs_conv_samples_floats(const gs_layer_t *layer, uint32_t samples)
 {
-    const size_t up = GS_PANEL_COLUMNS * (size_t)filter_size(layer);
-    const size_t down = down_floats(layer) + samples * padded_floats(layer) + GS_PANEL_COLUMNS;
-    return up > down ? up : down;
-}
-
-/* Positions from `out` on whose windows have the same taps inside. */
-static uint32_t alike(const gs_axis_t *axis, uint32_t out)
-{
-    const gs_range_t inside = gs_axis_taps(axis, out);
-    const bool whole = inside.first == 0 && inside.end == axis->kernel;
-    return whole ? gs_axis_outputs(axis, axis->kernel - 1).end - out : 1;
-}
-
-/* The position that tap `k` reads at output position `out`. */
-static size_t read_at(const gs_axis_t *axis, uint32_t out, uint32_t k)
-{
-    return out * axis->stride + k - axis->before;
+    const size_t up = GS_PANEL_COLUMNS * (size_t)gs_filter_floats(layer);
+    const size_t together = at_once(layer, (gs_spacing_t){samples, 0}, 0).count;
+    const size_t down = down_floats(layer) + together * padded_floats(layer) + GS_PANEL_COLUMNS;
+    const size_t dense = up > down ? up : down;
+    const size_t sparse = gs_conv_sparse_floats(layer, samples);
+    return dense > sparse ? dense : sparse;
 }
 
 /* Output channels first, ..., whose filters are the columns of a panel: all of one group or, in a depthwise layer, each of its
@@ -95,6 +91,22 @@ static outputs_t outputs_from(const gs_layer_t *layer, uint32_t first)
                        group * group_inputs(layer)};
 }
 
+/* Clear a panel if its columns do not fill it. Stale bytes could be subnormal numbers, which are slow. */
+static void clear_padding(float *panel, size_t rows, size_t columns, size_t width)
+{
+    if (columns < width) {
+        memset(panel, 0, rows * width * sizeof *panel);
+    }
+}
+
+/* Transpose the filters of some outputs, or their gradients, into a panel. */
+static void fill_panel(const gs_layer_t *layer, const outputs_t *outputs, const float *w, float *panel)
+{
+    const uint32_t size = gs_filter_floats(layer);
+    clear_padding(panel, size, outputs->columns, outputs->width);
+    gs_turn(w + (size_t)outputs->first * size, size, outputs->columns, size, panel, outputs->width);
+}
+
 /* One rectangle of positions with the same taps after the other. */
 static void convolve(const gs_layer_t *layer, gs_spacing_t samples, const outputs_t *outputs, const float *filters,
                      const float *bias, const float *x, float *z)
@@ -107,16 +119,16 @@ static void convolve(const gs_layer_t *layer, gs_spacing_t samples, const output
     uint32_t height, length;
     for (uint32_t v = 0; v < layer->y.out; v += height) {
         const gs_range_t k_ys = gs_axis_taps(&layer->y, v);
-        height = alike(&layer->y, v);
+        height = gs_axis_alike(&layer->y, v);
         for (uint32_t u = 0; u < layer->x.out; u += length) {
             const gs_range_t k_xs = gs_axis_taps(&layer->x, u);
             const uint32_t k_x_count = k_xs.end - k_xs.first;
-            length = alike(&layer->x, u);
+            length = gs_axis_alike(&layer->x, u);
             for (uint32_t k_y = k_ys.first; k_y < (joined ? k_ys.first + 1 : k_ys.end); ++k_y) {
                 gs_conv_multiply(&(gs_conv_product_t){
                     .start = k_y == k_ys.first ? bias : NULL,
-                    .a = x + read_at(&layer->y, v, k_y) * x_line + read_at(&layer->x, u, k_xs.first) * layer->channels +
-                         outputs->input,
+                    .a = x + gs_axis_read(&layer->y, v, k_y) * x_line +
+                         gs_axis_read(&layer->x, u, k_xs.first) * layer->channels + outputs->input,
                     .b = filters + k_y * outputs->line + k_xs.first * inputs * outputs->width,
                     .c = z + v * z_line + (size_t)u * layer->outputs + outputs->first,
                     .a_r = {layer->y.stride * x_line, (size_t)layer->x.stride * layer->channels, samples.stride},
@@ -139,7 +151,6 @@ static void convolve(const gs_layer_t *layer, gs_spacing_t samples, const output
 void gs_conv_samples_forward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *x, float *z,
                              float *scratch)
 {
-    const uint32_t size = filter_size(layer);
     outputs_t outputs;
     for (uint32_t o = 0; o < layer->outputs; o += outputs.columns) {
         float bias[GS_PANEL_COLUMNS] = {0};
@@ -147,8 +158,12 @@ void gs_conv_samples_forward(const gs_layer_t *layer, gs_spacing_t samples, cons
         if (!layer->lacks_bias) {
             gs_lanes_copy(bias, w + layer->weights + o, outputs.columns);
         }
-        gs_turn(w + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
-        convolve(layer, samples, &outputs, scratch, bias, x, z);
+        fill_panel(layer, &outputs, w, scratch);
+        gs_spacing_t some;
+        for (uint32_t s = 0; s < samples.count; s += some.count) {
+            some = at_once(layer, samples, s);
+            convolve(layer, some, &outputs, scratch, bias, x + s * samples.stride, z + s * samples.stride);
+        }
     }
 }
 
@@ -163,10 +178,10 @@ static void add_filters(const gs_layer_t *layer, const outputs_t *outputs, const
         uint32_t height;
         for (uint32_t v = 0; v < layer->y.out && us.first < us.end; v += height) {
             const gs_range_t k_ys = gs_axis_taps(&layer->y, v);
-            height = alike(&layer->y, v);
+            height = gs_axis_alike(&layer->y, v);
             gs_conv_multiply(&(gs_conv_product_t){
-                .a = x + read_at(&layer->y, v, k_ys.first) * x_line +
-                     read_at(&layer->x, us.first, k_x) * layer->channels + outputs->input,
+                .a = x + gs_axis_read(&layer->y, v, k_ys.first) * x_line +
+                     gs_axis_read(&layer->x, us.first, k_x) * layer->channels + outputs->input,
                 .b = dz + v * z_line + (size_t)us.first * layer->outputs + outputs->first,
                 .c = g + k_ys.first * outputs->line + k_x * inputs * outputs->width,
                 .a_r = {x_line, 1, 0},
@@ -199,8 +214,8 @@ static void add_taps(const gs_layer_t *layer, gs_spacing_t samples, const output
                 continue;
             }
             gs_conv_multiply(&(gs_conv_product_t){
-                .a = x + read_at(&layer->y, vs.first, k_y) * x_line +
-                     read_at(&layer->x, us.first, k_x) * layer->channels + outputs->input,
+                .a = x + gs_axis_read(&layer->y, vs.first, k_y) * x_line +
+                     gs_axis_read(&layer->x, us.first, k_x) * layer->channels + outputs->input,
                 .b = dz + vs.first * z_line + (size_t)us.first * layer->outputs + outputs->first,
                 .c = g + k_y * outputs->line + k_x * inputs * outputs->width,
                 .a_r = {0, 1, 0},
@@ -247,7 +262,7 @@ static void add_matrix(const gs_layer_t *layer, gs_spacing_t samples, const floa
 static void add_gradient(const gs_layer_t *layer, gs_spacing_t samples, const float *dz, const float *x, float *g,
                          float *scratch)
 {
-    const uint32_t size = filter_size(layer);
+    const uint32_t size = gs_filter_floats(layer);
     const float one = 1.0f;
     const bool by_taps = samples.count > 1 && layer->y.out * layer->x.out <= 64;
     outputs_t outputs;
@@ -258,7 +273,7 @@ static void add_gradient(const gs_layer_t *layer, gs_spacing_t samples, const fl
         float bias[GS_PANEL_COLUMNS] = {0};
         outputs = outputs_from(layer, o);
         if (!is_pointwise(layer)) {
-            gs_turn(g + (size_t)o * size, size, outputs.columns, size, scratch, outputs.width);
+            fill_panel(layer, &outputs, g, scratch);
             if (by_taps) {
                 add_taps(layer, samples, &outputs, dz, x, scratch);
             }
@@ -304,7 +319,8 @@ static void spread(const gs_layer_t *layer, gs_spacing_t samples, uint32_t k_y, 
         gs_conv_multiply(&(gs_conv_product_t){
             .a = dz + vs.first * z_line + (size_t)u * layer->outputs + o,
             .b = filters,
-            .c = dx + read_at(&layer->y, vs.first, k_y) * x_line + u * next + (size_t)k_xs.first * layer->channels + i,
+            .c = dx + gs_axis_read(&layer->y, vs.first, k_y) * x_line + u * next +
+                 (size_t)k_xs.first * layer->channels + i,
             .a_r = {z_line, layer->outputs, samples.stride},
             .a_k = {0, 1, 0},
             .b_k = {0, gs_panel_width(columns), 0},
@@ -332,8 +348,9 @@ static void spread_line(const gs_layer_t *layer, gs_spacing_t samples, uint32_t 
         first = end - 1 - (end - 1) % run % GS_PANEL_COLUMNS;
         const uint32_t columns = end - first;
         const gs_range_t k_xs = {first / inputs, (end - 1) / inputs + 1};
+        clear_padding(filters, outputs, columns, gs_panel_width(columns));
         for (uint32_t o = 0; o < outputs; ++o) {
-            const float *filter = w + (size_t)(group * outputs + o) * filter_size(layer);
+            const float *filter = w + (size_t)(group * outputs + o) * gs_filter_floats(layer);
             gs_lanes_copy(filters + (size_t)o * gs_panel_width(columns), filter + k_y * line + first, columns);
         }
         spread(layer, samples, k_y, k_xs, group * inputs + first % inputs, columns, filters, dz, group * outputs, dx);
@@ -398,10 +415,11 @@ static void gather_each(const gs_layer_t *layer, gs_spacing_t samples, const flo
                         size_t dx_stride, bool gate, float *filters)
 {
     const size_t channels = layer->channels;
-    const uint32_t taps = filter_size(layer);
+    const uint32_t taps = gs_filter_floats(layer);
     const size_t width = down_floats(layer) / taps;
     const size_t x_line = layer->x.in * channels;
     const size_t z_line = layer->x.out * channels;
+    clear_padding(filters, taps, channels, width);
     gs_turn(w, taps, layer->channels, taps, filters, width);
     for (float *low = filters, *high = filters + (taps - 1) * width; low < high; low += width, high -= width) {
         for (size_t c = 0; c < width; c += GS_LANES) { /* the last tap comes first */
@@ -485,12 +503,21 @@ static void gather_down(const gs_layer_t *layer, gs_spacing_t samples, const flo
 void gs_conv_samples_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
                               const float *x, float *g, const gs_below_t *below, float *scratch)
 {
-    if (g) {
-        add_gradient(layer, samples, dz, x, g, scratch);
+    if (gs_conv_sparse_backward(layer, samples, w, dz, x, g, below, scratch)) {
+        return;
     }
-    if (below) {
-        (gs_layer_is_depthwise(layer) || is_pointwise(layer) ? gather_down : spread_down)(layer, samples, w, dz, below,
-                                                                                          scratch);
+    gs_spacing_t some;
+    for (uint32_t s = 0; s < samples.count; s += some.count) {
+        const size_t at = s * samples.stride;
+        some = at_once(layer, samples, s);
+        if (g) {
+            add_gradient(layer, some, dz + at, x + at, g, scratch);
+        }
+        if (below) {
+            const gs_below_t own = {below->values + at, below->others ? below->others + at : NULL, below->relu};
+            const bool gathers = gs_layer_is_depthwise(layer) || is_pointwise(layer);
+            (gathers ? gather_down : spread_down)(layer, some, w, dz + at, &own, scratch);
+        }
     }
 }
 

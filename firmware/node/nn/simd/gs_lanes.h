@@ -88,6 +88,21 @@ GS_INLINE void gs_lanes_take(const gs_below_t *below, size_t at, const gs_lanes_
     gs_lanes_put(below->values + at, &result, count);
 }
 
+/* gs_below_take, a vector at a time. It reads up to the end of the last vector. */
+static inline void gs_lanes_take_all(const gs_below_t *below, size_t at, const float *gradients, size_t count)
+{
+    const gs_below_t own = *below;
+    size_t i = 0;
+    for (; i + GS_LANES <= count; i += GS_LANES) {
+        const gs_lanes_t lanes = gs_lanes_load(gradients + i);
+        gs_lanes_take(&own, at + i, &lanes, GS_LANES);
+    }
+    if (i < count) {
+        const gs_lanes_t lanes = gs_lanes_load(gradients + i);
+        gs_lanes_take(&own, at + i, &lanes, (uint32_t)(count - i));
+    }
+}
+
 GS_INLINE gs_lanes_t gs_lanes_all(float value)
 {
     return value - (gs_lanes_t){0}; /* An addition would turn -0 into +0. */

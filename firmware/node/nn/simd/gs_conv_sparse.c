@@ -1,0 +1,438 @@
+/* Both gradients are sums of rows, each times one number of dz, and a bit mask selects the numbers that are not 0:
+
+   by W      a filter += dz * the window of x, for each position;
+   by x      a window of dx += dz * the filter, for each output.
+
+   So the lanes are numbers of a window. The input and its gradient are padded with zeros, which gives all positions whole
+   windows. */
+#include "gs_conv_sparse.h"
+
+#include "../../base/gs_bytes.h"
+#include "gs_lanes.h"
+#include "gs_windows.h"
+
+#if GS_LANES > 1
+
+#define MASK_BITS 64u
+#define CHUNK_VECTORS 12u         /* sums that the registers hold */
+#define PIECE_FLOATS 0x8000u      /* of the strips of the samples that are worked on together */
+#define PART_FLOATS_MAX 0x100000u /* of a sample's picture and strips, and of the padded filters */
+
+/* --- the kernel ------------------------------------------------------------------------------------------------- */
+
+typedef struct {
+    size_t row;
+    size_t factor;
+} term_t;
+
+/* out += factor * row for each of the terms whose bit is set, in their order. */
+typedef struct {
+    uint64_t mask;
+    size_t out;
+    size_t factor;    /* adds to that of each term */
+    size_t first_row; /* the same, in rows of a chunk's width */
+} job_t;
+
+typedef struct {
+    float *out;
+    const float *rows;
+    const float *factors;
+    const term_t *terms; /* [MASK_BITS] */
+    const job_t *jobs;
+    size_t job_count;
+    float *totals;                 /* NULL, or a sum for each job, to which its factors are added */
+    size_t columns[CHUNK_VECTORS]; /* where in `out` each vector of a row goes */
+} jobs_t;
+
+#define EACH_VECTOR(pairs) \
+    GS_UNROLL for (uint32_t pair = 0; pair < (pairs); ++pair) \
+        GS_UNROLL for (uint32_t v = 2 * pair; v < 2 * pair + 2; ++v)
+
+GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
+{
+    const term_t *terms = work->terms;
+    for (size_t j = 0; j < work->job_count; ++j) {
+        const job_t job = work->jobs[j];
+        const float *rows = work->rows + job.first_row * 2 * pairs * GS_LANES;
+        const float *factors = work->factors + job.factor;
+        float *out = work->out + job.out;
+        float total = work->totals ? work->totals[j] : 0.0f;
+        gs_lanes_t sum[CHUNK_VECTORS];
+        EACH_VECTOR(pairs)
+        {
+            sum[v] = gs_lanes_load(out + work->columns[v]);
+        }
+        for (uint64_t mask = job.mask; mask; mask &= mask - 1) {
+            const term_t term = terms[__builtin_ctzll(mask)];
+            const float factor = factors[term.factor];
+            const float *row = rows + term.row;
+            total = total + factor;
+            EACH_VECTOR(pairs)
+            {
+                sum[v] = sum[v] + gs_lanes_load(row + v * GS_LANES) * factor;
+            }
+        }
+        EACH_VECTOR(pairs)
+        {
+            gs_lanes_put(out + work->columns[v], &sum[v], GS_LANES);
+        }
+        if (work->totals) {
+            work->totals[j] = total;
+        }
+    }
+}
+
+static void run_jobs(const jobs_t *work, size_t vectors)
+{
+    switch (vectors / 2) {
+    case 1:
+        run_jobs_with(work, 1);
+        break;
+    case 2:
+        run_jobs_with(work, 2);
+        break;
+    case 3:
+        run_jobs_with(work, 3);
+        break;
+    case 4:
+        run_jobs_with(work, 4);
+        break;
+    case 5:
+        run_jobs_with(work, 5);
+        break;
+    default:
+        run_jobs_with(work, 6);
+        break;
+    }
+}
+
+static size_t even(size_t count)
+{
+    return count + count % 2;
+}
+
+/* How many of an even number of vectors the next chunk takes. The last two share evenly, since few sums wait for each
+   other. */
+static size_t next_chunk(size_t left)
+{
+    return left >= 2 * CHUNK_VECTORS ? CHUNK_VECTORS : left > CHUNK_VECTORS ? even(left / 2) : left;
+}
+
+/* --- the scratch ------------------------------------------------------------------------------------------------ */
+
+typedef struct {
+    const gs_layer_t *layer;
+    size_t line;         /* floats of a line of taps */
+    size_t line_vectors; /* that hold them */
+    size_t g_vectors;    /* of a filter's gradient */
+    size_t w_vectors;    /* of a filter whose lines each begin a vector */
+    size_t height;       /* of the padded input */
+    size_t pitch;        /* floats of one of its rows */
+    size_t picture;      /* and of all of them, with one more, which the last of w_vectors may reach */
+    size_t strips;       /* floats of one sample's strips; see cut_strips */
+    uint32_t piece;      /* samples that are worked on together */
+    /* Offsets in the scratch, which begins with the jobs. */
+    size_t terms_at;
+    size_t g_at;
+    size_t w_at;
+    size_t pictures_at;
+    size_t strips_at;
+    size_t floats; /* 0 if the layer does not suit */
+} layout_t;
+
+static layout_t layout_of(const gs_layer_t *layer, uint32_t samples)
+{
+    const uint64_t width = gs_axis_padded(&layer->x);
+    const uint64_t height = gs_axis_padded(&layer->y);
+    const uint64_t line = (uint64_t)layer->x.kernel * layer->channels;
+    layout_t at = {.layer = layer};
+    if (layer->option != 1 || height * (width * layer->channels + GS_LANES) > PART_FLOATS_MAX ||
+        height * layer->x.out * line > PART_FLOATS_MAX ||
+        (line + GS_LANES) * layer->y.kernel * layer->outputs > PART_FLOATS_MAX) {
+        return at;
+    }
+    at.line = (size_t)line;
+    at.line_vectors = gs_lanes_count(at.line);
+    at.g_vectors = even(gs_lanes_count(gs_filter_floats(layer)));
+    at.w_vectors = even(layer->y.kernel * at.line_vectors);
+    at.height = (size_t)height;
+    at.pitch = gs_lanes_count((size_t)width * layer->channels) * GS_LANES;
+    at.picture = (at.height + 1) * at.pitch + GS_LANES;
+    at.strips = layer->x.out * at.height * at.line;
+    const size_t most = (PIECE_FLOATS + layer->weights / 4) / (at.strips + at.picture + gs_layer_outputs(layer)) + 1;
+    at.piece = most < samples ? (uint32_t)most : samples;
+    const size_t words = (layer->outputs + MASK_BITS - 1) / MASK_BITS;
+    const size_t jobs = at.piece * words * gs_output_positions(layer) + layer->outputs;
+    const size_t terms = at.piece * (size_t)gs_output_positions(layer);
+    at.terms_at = jobs * sizeof(job_t) / sizeof(float);
+    at.g_at = gs_lanes_count(at.terms_at + terms * sizeof(term_t) / sizeof(float)) * GS_LANES;
+    at.w_at =
+        at.g_at + (at.g_vectors * GS_LANES > gs_filter_floats(layer) ? layer->outputs * at.g_vectors * GS_LANES : 0);
+    at.pictures_at = at.w_at + layer->outputs * at.w_vectors * GS_LANES;
+    at.strips_at = at.pictures_at + at.piece * at.picture;
+    at.floats = at.strips_at + at.piece * at.strips + 4 * GS_LANES; /* for the alignment, and what the last row reads */
+    return at;
+}
+
+size_t gs_conv_sparse_floats(const gs_layer_t *layer, uint32_t samples)
+{
+    return layout_of(layer, samples).floats;
+}
+
+/* Where the input begins in its padded picture. */
+static size_t inside_at(const layout_t *at)
+{
+    return at->layer->y.before * at->pitch + (size_t)at->layer->x.before * at->layer->channels;
+}
+
+/* --- the gradient by W and b ------------------------------------------------------------------------------------ */
+
+/* Copy the input as strips[output column][padded row][line of taps], in which each window is contiguous like a filter.
+   The padding of `picture` is 0. Up to a vector behind the strips is overwritten. */
+static void cut_strips(const layout_t *at, const float *x, float *picture, float *strips)
+{
+    const gs_layer_t *layer = at->layer;
+    const size_t row = (size_t)layer->x.in * layer->channels;
+    const size_t line = at->line;
+    const size_t pitch = at->pitch;
+    const size_t end = at->height * pitch;
+    const size_t columns = layer->x.out;
+    const size_t next = (size_t)layer->x.stride * layer->channels;
+    for (size_t y = 0; y < layer->y.in; ++y) {
+        memcpy(picture + inside_at(at) + y * pitch, x + y * row, row * sizeof *x);
+    }
+    /* The vectors of a line descend, so that whatever the last one writes beyond the line is overwritten later. */
+    for (size_t u = 0; u < columns; ++u, strips += at->height * line, picture += next) {
+        for (size_t i = at->line_vectors * GS_LANES; i > 0;) {
+            i -= GS_LANES;
+            const float *from = picture + i;
+            float *to = strips + i;
+            for (size_t y = 0; y < end; y += pitch, to += line) {
+                const gs_lanes_t lanes = gs_lanes_load_once(from + y);
+                gs_lanes_put(to, &lanes, GS_LANES);
+            }
+        }
+    }
+}
+
+/* Set the mask of each output's job to the terms at which its dz is not 0. */
+static void mask_positions(const float *dz, const term_t *terms, uint32_t count, uint32_t outputs, job_t *jobs)
+{
+    typedef uint32_t bits_t __attribute__((vector_size(4 * GS_LANES)));
+    for (uint32_t first = 0; first < outputs; first += GS_LANES) {
+        bits_t halves[2];
+        for (uint32_t half = 0; half < 2; ++half) {
+            bits_t bits = {0};
+            for (uint32_t t = count < 32 * half + 32 ? count : 32 * half + 32; t-- > 32 * half;) {
+                bits = bits + bits - (bits_t)(gs_lanes_load(dz + terms[t].factor + first) != 0.0f);
+            }
+            halves[half] = bits;
+        }
+        for (uint32_t i = 0; i < GS_LANES && first + i < outputs; ++i) {
+            jobs[first + i].mask = (uint64_t)halves[1][i] << 32 | halves[0][i];
+        }
+    }
+}
+
+/* List the window and the dz of each position of a piece. */
+static void list_positions(const layout_t *at, size_t stride, term_t *terms)
+{
+    const gs_layer_t layer = *at->layer;
+    const size_t strip = at->height * at->line;
+    for (size_t s = 0; s < at->piece; ++s) {
+        size_t factor = s * stride;
+        for (size_t v = 0; v < layer.y.out; ++v) {
+            size_t row = s * at->strips + v * layer.y.stride * at->line;
+            for (size_t u = 0; u < layer.x.out; ++u, row += strip, factor += layer.outputs) {
+                *terms++ = (term_t){row, factor};
+            }
+        }
+    }
+}
+
+/* Add some samples' share to the gradient by W, whose filters have g_vectors each, and to g_bias unless that is NULL. */
+static void add_sparse_filters(const layout_t *at, gs_spacing_t samples, const float *dz, const float *x,
+                               float *filters, float *g_bias, float *scratch)
+{
+    const gs_layer_t *layer = at->layer;
+    float *strips = scratch + at->strips_at;
+    job_t *jobs = (job_t *)(void *)scratch;
+    const size_t positions = samples.count * (size_t)gs_output_positions(layer);
+    jobs_t work = {.factors = dz, .jobs = jobs, .job_count = layer->outputs};
+    memset(scratch + at->pictures_at, 0, at->picture * sizeof *scratch);
+    for (size_t s = 0; s < samples.count; ++s) {
+        cut_strips(at, x + s * samples.stride, scratch + at->pictures_at, strips + s * at->strips);
+    }
+    memset(strips + samples.count * at->strips, 0, 2 * GS_LANES * sizeof *strips);
+    for (size_t o = 0; o < layer->outputs; ++o) {
+        jobs[o] = (job_t){.out = o * at->g_vectors * GS_LANES, .factor = o};
+    }
+    for (size_t v = 0; v < CHUNK_VECTORS; ++v) {
+        work.columns[v] = v * GS_LANES;
+    }
+    for (size_t done = 0; done < positions; done += MASK_BITS) {
+        const size_t count = positions - done < MASK_BITS ? positions - done : MASK_BITS;
+        work.terms = (const term_t *)(const void *)(scratch + at->terms_at) + done;
+        mask_positions(dz, work.terms, (uint32_t)count, layer->outputs, jobs);
+        for (size_t first = 0, vectors; first < at->g_vectors; first += vectors) {
+            vectors = next_chunk(at->g_vectors - first);
+            work.out = filters + first * GS_LANES;
+            work.rows = strips + first * GS_LANES;
+            work.totals = first == 0 ? g_bias : NULL;
+            run_jobs(&work, vectors);
+        }
+    }
+}
+
+/* --- the gradient by the input ---------------------------------------------------------------------------------- */
+
+/* Copy W as [chunk][output][vector], with the last chunk of a filter first. Each line of taps is padded with zeros. */
+static void pack_filters(const layout_t *at, const float *w, float *packed)
+{
+    const gs_layer_t *layer = at->layer;
+    const size_t size = gs_filter_floats(layer);
+    for (size_t end = at->w_vectors, vectors; end > 0; end -= vectors) {
+        vectors = next_chunk(end);
+        for (size_t v = 0; v < vectors; ++v) {
+            const size_t k_y = (end - vectors + v) / at->line_vectors;
+            const size_t i = (end - vectors + v) % at->line_vectors * GS_LANES;
+            const bool is_tap = k_y < layer->y.kernel;
+            const float *from = is_tap ? w + k_y * at->line + i : w;
+            for (size_t o = 0; o < layer->outputs; ++o) {
+                const gs_lanes_t lanes = gs_lanes_load_some(from + o * size, is_tap ? (uint32_t)(at->line - i) : 0);
+                gs_lanes_put(packed + (o * vectors + v) * GS_LANES, &lanes, GS_LANES);
+            }
+        }
+        packed += layer->outputs * vectors * GS_LANES;
+    }
+}
+
+/* List a job for each position and each MASK_BITS outputs, unless their dz are all 0. Returns how many.
+   The samples alternate, because the windows of one sample overlap, and a load of a recent store's part is slow. */
+static size_t list_windows(const layout_t *at, gs_spacing_t samples, const float *dz, job_t *jobs)
+{
+    const gs_layer_t layer = *at->layer;
+    size_t count = 0;
+    for (size_t v = 0, position = 0; v < layer.y.out; ++v) {
+        for (size_t u = 0; u < layer.x.out; ++u, position += layer.outputs) {
+            const size_t window = v * layer.y.stride * at->pitch + u * layer.x.stride * layer.channels;
+            for (uint32_t first = 0; first < layer.outputs; first += MASK_BITS) {
+                const uint32_t bits = layer.outputs - first < MASK_BITS ? layer.outputs - first : MASK_BITS;
+                for (size_t s = 0; s < samples.count; ++s) {
+                    const size_t factor = s * samples.stride + position + first;
+                    uint64_t mask = 0;
+                    for (uint32_t i = 0; i < bits; i += GS_LANES) {
+                        const gs_lanes_mask_t nonzero = gs_lanes_load(dz + factor + i) != 0.0f;
+                        mask |= (uint64_t)gs_lanes_bits(&nonzero) << i;
+                    }
+                    mask &= UINT64_MAX >> (MASK_BITS - bits);
+                    jobs[count] = (job_t){mask, s * at->picture + window, factor, first};
+                    count += mask != 0;
+                }
+            }
+        }
+    }
+    return count;
+}
+
+/* For one input, the positions that read it ascend as its taps descend. So the last chunk of the filters comes first. */
+static void pass_sparse_down(const layout_t *at, gs_spacing_t samples, const float *dz, const gs_below_t *below,
+                             size_t first_value, float *scratch)
+{
+    const gs_layer_t *layer = at->layer;
+    const size_t row = (size_t)layer->x.in * layer->channels;
+    float *dx = scratch + at->pictures_at;
+    job_t *jobs = (job_t *)(void *)scratch;
+    term_t terms[MASK_BITS];
+    jobs_t work = {.out = dx, .rows = scratch + at->w_at, .factors = dz, .terms = terms, .jobs = jobs};
+    work.job_count = list_windows(at, samples, dz, jobs);
+    memset(dx, 0, samples.count * at->picture * sizeof *dx);
+    for (size_t end = at->w_vectors, vectors; end > 0; end -= vectors) {
+        vectors = next_chunk(end);
+        for (size_t t = 0; t < MASK_BITS; ++t) {
+            terms[t] = (term_t){t * vectors * GS_LANES, t};
+        }
+        for (size_t v = 0, own = end - vectors; v < vectors; ++v, ++own) {
+            work.columns[v] = own / at->line_vectors * at->pitch + own % at->line_vectors * GS_LANES;
+        }
+        run_jobs(&work, vectors);
+        work.rows += layer->outputs * vectors * GS_LANES;
+    }
+    for (size_t s = 0; s < samples.count; ++s, dx += at->picture) {
+        for (size_t y = 0; y < layer->y.in; ++y) {
+            gs_lanes_take_all(below, first_value + s * samples.stride + y * row, dx + inside_at(at) + y * at->pitch,
+                              row);
+        }
+    }
+}
+
+/* --- both ------------------------------------------------------------------------------------------------------- */
+
+static bool are_finite(gs_spacing_t samples, const float *values, size_t count)
+{
+    uint32_t greatest = 0;
+    for (uint32_t s = 0; s < samples.count; ++s) {
+        for (size_t i = 0; i < count; ++i) {
+            const uint32_t magnitude = gs_bits_of(values[s * samples.stride + i]) & 0x7FFFFFFFu;
+            greatest = magnitude > greatest ? magnitude : greatest;
+        }
+    }
+    return greatest < 0x7F800000u;
+}
+
+/* Compare estimates of the operations on vectors for one sample, with the zeros of the first. */
+static bool skipping_pays(const layout_t *at, uint32_t samples, const float *dz)
+{
+    const gs_layer_t *layer = at->layer;
+    const uint32_t count = gs_layer_outputs(layer);
+    const uint64_t positions = gs_output_positions(layer);
+    uint32_t nonzero = 0;
+    for (size_t i = 0; i < count; ++i) {
+        nonzero += dz[i] != 0.0f;
+    }
+    const uint64_t sparse = 2 * (uint64_t)nonzero * (at->g_vectors + 2) + 2 * layer->weights / GS_LANES / samples;
+    return sparse < positions * gs_lanes_count(layer->outputs) * (gs_filter_floats(layer) + 8);
+}
+
+bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
+                             const float *x, float *g, const gs_below_t *below, float *scratch)
+{
+    const layout_t at = layout_of(layer, samples.count);
+    if (at.floats == 0 || !skipping_pays(&at, samples.count, dz) || !are_finite(samples, dz, gs_layer_outputs(layer)) ||
+        (g && !are_finite(samples, x, gs_layer_inputs(layer))) ||
+        (below && !are_finite((gs_spacing_t){1, 0}, w, layer->weights))) {
+        return false;
+    }
+    scratch = gs_lanes_aligned(scratch);
+    const size_t size = gs_filter_floats(layer);
+    const size_t padded = at.g_vectors * GS_LANES;
+    float *filters = g && padded > size ? scratch + at.g_at : g;
+    for (size_t o = 0; filters != g && o < layer->outputs; ++o) {
+        float *filter = filters + o * padded;
+        memset(filter + padded - 2 * GS_LANES, 0, 2 * GS_LANES * sizeof *g);
+        memcpy(filter, g + o * size, size * sizeof *g);
+    }
+    if (g) {
+        list_positions(&at, samples.stride, (term_t *)(void *)(scratch + at.terms_at));
+    }
+    if (below) {
+        pack_filters(&at, w, scratch + at.w_at);
+    }
+    for (uint32_t s = 0; s < samples.count; s += at.piece) {
+        const gs_spacing_t piece = {samples.count - s < at.piece ? samples.count - s : at.piece, samples.stride};
+        const size_t first = s * samples.stride;
+        if (g) {
+            add_sparse_filters(&at, piece, dz + first, x + first, filters,
+                               layer->lacks_bias ? NULL : g + layer->weights, scratch);
+        }
+        if (below) {
+            pass_sparse_down(&at, piece, dz + first, below, first, scratch);
+        }
+    }
+    for (size_t o = 0; filters != g && o < layer->outputs; ++o) {
+        memcpy(g + o * size, filters + o * padded, size * sizeof *g);
+    }
+    return true;
+}
+
+#endif

@@ -1,0 +1,195 @@
+/* gs_pool.h with channels in the lanes of vectors. */
+#include "../gs_pool.h"
+
+#include "gs_lanes.h"
+#include "gs_windows.h"
+
+#if GS_LANES > 1 /* else gs_pool.c */
+
+/* What one output reads. */
+typedef struct {
+    size_t first; /* the index of the first position's first channel */
+    uint32_t height;
+    uint32_t width;
+    size_t line; /* floats from one row to the next */
+    size_t next; /* and from one position to the next */
+} window_t;
+
+/* The side of the windows if they are all whole squares, otherwise 0. The usual sides get loops of constant length. */
+static uint32_t square_side(const gs_layer_t *layer)
+{
+    const bool is_whole = gs_axis_is_whole(&layer->y) && gs_axis_is_whole(&layer->x);
+    return is_whole && layer->y.kernel == layer->x.kernel ? layer->y.kernel : 0;
+}
+
+GS_INLINE window_t window_at(const gs_layer_t *layer, uint32_t v, uint32_t u, const uint32_t side)
+{
+    const gs_range_t k_ys = side ? (gs_range_t){0, side} : gs_axis_taps(&layer->y, v);
+    const gs_range_t k_xs = side ? (gs_range_t){0, side} : gs_axis_taps(&layer->x, u);
+    const size_t next = layer->channels;
+    const size_t line = layer->x.in * next;
+    const size_t first = gs_axis_read(&layer->y, v, k_ys.first) * line + gs_axis_read(&layer->x, u, k_xs.first) * next;
+    return (window_t){first, k_ys.end - k_ys.first, k_xs.end - k_xs.first, line, next};
+}
+
+/* Pool a vector of channels of the window at x. For POOL_MAX, *places is how far behind x each maximum is. */
+GS_INLINE gs_lanes_t pool_lanes(const window_t *window, const float *x, bool is_max, gs_lanes_mask_t *places)
+{
+    gs_lanes_t result = is_max ? gs_lanes_load(x) : (gs_lanes_t){0};
+    *places = (gs_lanes_mask_t){0};
+    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
+        for (uint32_t k_x = is_max && k_y == 0; k_x < window->width; ++k_x) {
+            const size_t place = k_y * window->line + k_x * window->next;
+            const gs_lanes_t value = gs_lanes_load(x + place);
+            if (is_max) {
+                const gs_lanes_mask_t greater = value > result;
+                result = (gs_lanes_t)GS_LANES_CHOOSE(greater, (gs_lanes_mask_t)value, (gs_lanes_mask_t)result);
+                *places = GS_LANES_CHOOSE(greater, (gs_lanes_mask_t){0} + (int32_t)place, *places);
+            } else {
+                result = result + value;
+            }
+        }
+    }
+    return is_max ? result : result / (float)(window->height * window->width);
+}
+
+GS_INLINE void pool_windows(const gs_layer_t layer, const float *x, float *z, const bool is_max, const uint32_t side)
+{
+    const float *end = z + gs_layer_outputs(&layer);
+    for (uint32_t v = 0; v < layer.y.out; ++v) {
+        for (uint32_t u = 0; u < layer.x.out; ++u, z += layer.channels) {
+            const window_t window = window_at(&layer, v, u, side);
+            for (size_t c = 0; c < layer.channels; c += GS_LANES) {
+                gs_lanes_mask_t places;
+                const gs_lanes_t result = pool_lanes(&window, x + window.first + c, is_max, &places);
+                gs_lanes_put(z + c, &result, (uint32_t)(end - (z + c))); /* The next position overwrites any excess. */
+            }
+        }
+    }
+}
+
+void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
+{
+    const uint32_t side = square_side(layer);
+    if (layer->kind == GS_KIND_POOL_AVERAGE) {
+        side == 2 ? pool_windows(*layer, x, z, false, 2) : pool_windows(*layer, x, z, false, 0);
+    } else {
+        side == 2 ? pool_windows(*layer, x, z, true, 2) : pool_windows(*layer, x, z, true, 0);
+    }
+}
+
+/* Write the gradients by the inputs of row v of windows that touch without overlapping; each is a sum of one term. The rows of
+   dx are `pitch` floats apart. The channels descend, so that whatever a vector writes beyond them is overwritten later. */
+GS_INLINE void spread_tiles(const gs_layer_t *layer, uint32_t v, const float *dz, const float *x, float *dx,
+                            size_t pitch, const bool is_max, const uint32_t side)
+{
+    const window_t window = window_at(layer, v, 0, side);
+    const float count = is_max ? 1.0f : (float)(window.height * window.width);
+    const size_t end = layer->x.out * window.next;
+    for (size_t c = gs_lanes_count(window.next) * GS_LANES; c > 0;) {
+        c -= GS_LANES;
+        for (size_t from = 0; from < end; from += window.next) {
+            const size_t first = from * window.width + c;
+            const gs_lanes_t share = 0.0f + gs_lanes_load(dz + from + c) / count; /* -0 becomes +0 */
+            gs_lanes_mask_t places = {0};
+            if (is_max) {
+                (void)pool_lanes(&window, x + window.first + first, true, &places);
+            }
+            for (uint32_t k_y = 0; k_y < window.height; ++k_y) {
+                for (uint32_t k_x = 0; k_x < window.width; ++k_x) {
+                    const gs_lanes_mask_t is_read = places == (int32_t)(k_y * window.line + k_x * window.next);
+                    const gs_lanes_t own = is_max ? (gs_lanes_t)(is_read & (gs_lanes_mask_t)share) : share;
+                    gs_lanes_put(dx + first + k_y * pitch + k_x * window.next, &own, GS_LANES);
+                }
+            }
+        }
+    }
+}
+
+static bool is_side_by_side(const gs_axis_t *axis)
+{
+    return gs_axis_is_whole(axis) && (axis->kernel == axis->stride || axis->out == 1);
+}
+
+/* The backward pass of such windows, a row of them at a time. Inputs that no window reads get 0. */
+static void pass_to_tiles(const gs_layer_t *layer, const float *dz, const gs_below_t *below, float *dx)
+{
+    const size_t line = (size_t)layer->x.in * layer->channels;
+    const size_t read = (size_t)layer->x.out * layer->x.kernel * layer->channels;
+    const size_t pitch = line + GS_LANES;
+    const bool is_max = layer->kind == GS_KIND_POOL_MAX;
+    const bool is_square = square_side(layer) == 2;
+    uint32_t y = 0;
+    for (uint32_t v = 0; v < layer->y.out; ++v, dz += (size_t)layer->x.out * layer->channels) {
+        if (!is_square) {
+            spread_tiles(layer, v, dz, below->values, dx, pitch, is_max, 0);
+        } else if (is_max) {
+            spread_tiles(layer, v, dz, below->values, dx, pitch, true, 2);
+        } else {
+            spread_tiles(layer, v, dz, below->values, dx, pitch, false, 2);
+        }
+        for (size_t k_y = 0; k_y < layer->y.kernel; ++k_y, ++y) {
+            if (read < line) {
+                memset(dx + k_y * pitch + read, 0, (line - read) * sizeof *dx);
+            }
+            gs_lanes_take_all(below, y * line, dx + k_y * pitch, line);
+        }
+    }
+    for (; y < layer->y.in; ++y) {
+        memset(dx, 0, line * sizeof *dx);
+        gs_lanes_take_all(below, y * line, dx, line);
+    }
+}
+
+/* Add the gradients of one window after the other to dx. */
+static void add_windows(const gs_layer_t *layer, const float *dz, const float *x, float *dx)
+{
+    const uint32_t channels = layer->channels;
+    for (uint32_t v = 0; v < layer->y.out; ++v) {
+        for (uint32_t u = 0; u < layer->x.out; ++u, dz += channels) {
+            const window_t window = window_at(layer, v, u, 0);
+            if (layer->kind == GS_KIND_POOL_MAX) {
+                for (uint32_t first = 0; first < channels; first += GS_LANES) {
+                    gs_lanes_mask_t places;
+                    (void)pool_lanes(&window, x + window.first + first, true, &places);
+                    for (uint32_t c = first; c < channels && c < first + GS_LANES; ++c) {
+                        float *to = dx + window.first + places[c - first] + c;
+                        *to = *to + dz[c];
+                    }
+                }
+                continue;
+            }
+            const float count = (float)(window.height * window.width);
+            for (uint32_t k_y = 0; k_y < window.height; ++k_y) {
+                for (uint32_t k_x = 0; k_x < window.width; ++k_x) {
+                    float *to = dx + window.first + k_y * window.line + k_x * window.next;
+                    for (uint32_t c = 0; c < channels; ++c) {
+                        to[c] = to[c] + dz[c] / count;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/* Scratch in the backward pass: the gradient by the input, with a spare vector behind each row. */
+size_t gs_pool_scratch_floats(const gs_layer_t *layer)
+{
+    return gs_layer_inputs(layer) + (size_t)layer->y.in * GS_LANES;
+}
+
+void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const gs_below_t *below, float *scratch)
+{
+    if (!below) {
+        return;
+    }
+    if (is_side_by_side(&layer->y) && is_side_by_side(&layer->x)) {
+        pass_to_tiles(layer, dz, below, scratch);
+        return;
+    }
+    memset(scratch, 0, gs_layer_inputs(layer) * sizeof *scratch);
+    add_windows(layer, dz, x, scratch);
+    gs_lanes_take_all(below, 0, scratch, gs_layer_inputs(layer));
+}
+
+#endif
