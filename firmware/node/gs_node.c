@@ -493,6 +493,22 @@ gs_err_t gs_node_on_message(gs_node_t *node, const gs_frame_t *message)
     return err;
 }
 
+#ifdef GS_SIMULATOR
+gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame)
+{
+    const gs_config_t *config = &node->config;
+    const uint32_t overhead = config->mtu - gs_wire_room(config->mtu, config->auth);
+    uint8_t *const own_bytes = node->reassembly.bytes;
+    node->reassembly.bytes = NULL;
+    node->lending = !gs_config_has_slices(config) && !gs_config_is_frugal(config); /* Those use each frame at once. */
+    const gs_err_t err = accept_frame(node, frame, 1, frame->len + overhead);
+    node->reassembly.bytes = own_bytes;
+    node->lending = false;
+    node->is_small = false;
+    return err;
+}
+#endif
+
 void gs_node_note_garbage(gs_node_t *node, uint32_t runs)
 {
     node->counters[GS_METRIC_DROPPED_GARBAGE] += runs;

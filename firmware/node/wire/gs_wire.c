@@ -6,6 +6,12 @@
 
 #define TAGGED 1u
 
+#ifdef GS_SIMULATOR
+#define JOINS_IN_PLACE(held) ((held)->bytes == NULL) /* See gs_node_on_fragment. */
+#else
+#define JOINS_IN_PLACE(held) false
+#endif
+
 size_t gs_wire_pack(const gs_frame_t *frame, const gs_hmac_key_t *key, uint8_t *out)
 {
     out[0] = GS_WIRE_VERSION;
@@ -161,8 +167,14 @@ gs_take_t gs_reassembly_take(gs_reassembly_t *held, const gs_frame_t *frame, con
         ++held->dropped;
         return GS_TAKE_DROPPED;
     }
-    uint8_t *bytes = held->bytes + (size_t)(place - held->places) * held->place_bytes;
-    memcpy(bytes + place->len, frame->payload, frame->len);
+    const uint8_t *bytes;
+    if (JOINS_IN_PLACE(held)) {
+        bytes = frame->payload - place->len;
+    } else {
+        uint8_t *own = held->bytes + (size_t)(place - held->places) * held->place_bytes;
+        memcpy(own + place->len, frame->payload, frame->len);
+        bytes = own;
+    }
     place->len += frame->len;
     if (++place->next < place->fragments) {
         return GS_TAKE_MORE;
