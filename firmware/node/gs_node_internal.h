@@ -73,7 +73,7 @@ static inline uint32_t gs_node_schedule_round(const gs_node_t *node)
     return plan && (node->config.bursts.rounds || node->config.planned_rounds) ? plan->step : node->round;
 }
 
-/* Room for gs_units_sort, until the next message is encoded. */
+/* Room for sorting units, until the next message is encoded. */
 static inline uint32_t *gs_policy_room(const gs_node_t *node)
 {
     return (uint32_t *)(void *)node->scratch;

@@ -48,6 +48,32 @@ def test_the_shortest_coding_is_taken_and_comes_back(parts: Parts, case: tuple[l
         assert decode(parts, coding, data, n_units) == units
 
 
+@pytest.mark.parametrize("mean_gap", [4, 12, 60])
+def test_long_codes_among_short_ones_cross_words_at_every_bit(parts: Parts, mean_gap: int) -> None:
+    random = np.random.default_rng(mean_gap)
+    for ones in range(25, 140):
+        gaps = random.geometric(1 / mean_gap, 300)
+        gaps[[0, 150, -1]] = ones * 2 ** (mean_gap.bit_length() - 2) + 1
+        units = (np.cumsum(gaps) - 1).tolist()
+        expected = naive.rice(units, min(range(8), key=lambda low: (gaps - 1 >> low).sum() + low * len(gaps)))
+        assert encode(parts, units, 20 * units[-1]) == (RICE, expected)
+        assert decode(parts, RICE, expected, units[-1] + 1) == units
+        assert decode(parts, RICE, expected, units[-1]) is None
+
+
+@pytest.mark.parametrize("low", [0, 1, 5, 23])
+def test_a_rice_code_of_several_words_may_end_anywhere(parts: Parts, low: int) -> None:
+    """`parts_decode` also aborts if reading words and reading bits disagree on a truncated code."""
+    units = np.cumsum(np.random.default_rng(low).integers(1, 3 + 2**low, 40)).tolist()
+    numbers, ok = parts.room(400, "uint32_t"), parts.ffi.new("bool *")
+    whole = naive.rice(units, low)
+    for data in (whole[:end] + tail for end in range(1, len(whole) + 1) for tail in (b"", b"\xff" * 9)):
+        count = parts.lib.parts_decode(RICE, parts.give(data), len(data), 2**31, numbers, ok)
+        assert list(numbers)[: max(0, count - 1)] == units[: max(0, count - 1)]
+        assert not (ok[0] and data.endswith(b"\xff" * 9))
+        assert data != whole or (ok[0] and list(numbers)[:count] == units)
+
+
 def test_a_rice_code_by_hand(parts: Parts) -> None:
     # Gaps 5, 9, 2, 12, 7, 0 and two low bits: 1 0 10, 11 0 10, 0 01, 111 0 00, 1 0 11, 0 00, then seven ones.
     units = [5, 15, 18, 31, 39, 40]

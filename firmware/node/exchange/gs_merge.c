@@ -5,6 +5,7 @@
 #include "../nn/simd/gs_lanes.h"
 #include "../rules/gs_own_rules.h"
 #include "gs_fifo.h"
+#include "gs_sparse_mean.h"
 
 /* Score a message by what it does to the node's own validation loss (SPEC.md 6.10). */
 static float verify(gs_node_t *node, uint32_t number)
@@ -273,6 +274,12 @@ static void average(gs_node_t *node, float others)
         (GS_LANES > 1 ? gs_merge_whole : node->lean->merge_whole)(node, own);
         return;
     }
+#if GS_LANES > 1
+    if (node->facts.coding != GS_CODING_RANGE) {
+        gs_sparse_mean(node, own);
+        return;
+    }
+#endif
     float *denominator = node->gradient;
     for (uint32_t from = 0, end; from < parameters; from = end) {
         end = parameters - from < stretch ? parameters : from + stretch;

@@ -107,6 +107,28 @@ static void pass_listed(const gs_config_t *config, cutter_t *cutter)
     }
 }
 
+/* Add up to `most` units to a slice where each unit is one value of the usual width; returns how many fit. */
+static uint32_t fit_parameters(const gs_config_t *config, cutter_t *cutter, uint32_t most, contents_t *contents)
+{
+    const uint32_t *list = cutter->list;
+    const uint32_t low = cutter->next.low_bits;
+    const uint32_t least = config->bits + 1 + low;
+    const uint32_t capacity = slice_capacity_bits(config);
+    uint32_t next = contents->units ? list[-1] + 1 : list[0];
+    uint32_t bits = contents->bits;
+    uint32_t count = 0;
+    for (uint32_t more; count < most && (more = bits + least + ((list[count] - next) >> low)) <= capacity;
+         bits = more) {
+        next = list[count++] + 1;
+    }
+    contents->bits = bits;
+    contents->value_bits += count * config->bits;
+    contents->units += count;
+    cutter->list += count;
+    cutter->listed -= count;
+    return count;
+}
+
 /* Add as much of a run to a slice as fits; returns how many values that is. */
 static uint32_t fit_run(const gs_config_t *config, cutter_t *cutter, const gs_run_t *run, contents_t *contents)
 {
@@ -117,6 +139,9 @@ static uint32_t fit_run(const gs_config_t *config, cutter_t *cutter, const gs_ru
         contents->bits += count * config->bits;
         contents->value_bits = contents->bits;
         return count;
+    }
+    if (GS_LANES > 1 && config->unit == GS_UNIT_PARAMETER && !gs_slice_has_statistics(config)) {
+        return fit_parameters(config, cutter, run->count, contents);
     }
     for (; count < run->count; ++count) {
         const uint32_t width =

@@ -5,7 +5,8 @@
 #include "../exchange/gs_segment.h"
 
 /* Turn the scores of parameters in node->gradient, none negative, into the importance of units, and order the units: most
-   important first, of equals the lower number. Writes over node->start and node->message. */
+   important first, of equals the lower number. Writes over node->start and node->message.
+   The policies topk and choco get only their first `top` units, in any order. */
 void gs_rank(gs_node_t *node);
 
 static inline uint32_t *gs_rank_order(const gs_node_t *node)

@@ -188,54 +188,6 @@ static void sort_ascending(uint32_t *numbers, uint32_t count, uint32_t *bits)
     }
 }
 
-#if GS_LANES > 1
-/* A machine with vectors has memory to count in. */
-#define DIGIT_BITS 11u
-#define DIGITS 3u
-
-/* Keys descend where the bits that are not set ascend. */
-static inline uint32_t digit_of(const float *keys, uint32_t number, uint32_t digit)
-{
-    return ~gs_bits_of(keys[number]) >> DIGIT_BITS * digit & ((1u << DIGIT_BITS) - 1);
-}
-
-/* Bring numbers into the order of a digit, and leave alone what is alike in it; `next` counts those that have it. */
-static void sort_by_digit(const uint32_t *from, uint32_t *to, uint32_t count, const float *keys, uint32_t digit,
-                          uint32_t *next)
-{
-    for (uint32_t d = 0, sum = 0, own; d < 1u << DIGIT_BITS; ++d, sum += own) {
-        own = next[d];
-        next[d] = sum;
-    }
-    for (uint32_t i = 0; i < count; ++i) {
-        to[next[digit_of(keys, from[i], digit)]++] = from[i];
-    }
-}
-
-static void sort_by_keys(uint32_t *numbers, uint32_t count, const float *keys, uint32_t *room)
-{
-    uint32_t counts[DIGITS][1u << DIGIT_BITS] = {0};
-    sort_ascending(numbers, count, room); /* so that of equal keys the lower number comes first */
-    for (uint32_t i = 0; i < count; ++i) {
-        for (uint32_t digit = 0; digit < DIGITS; ++digit) {
-            ++counts[digit][digit_of(keys, numbers[i], digit)];
-        }
-    }
-    uint32_t *from = numbers;
-    uint32_t *to = room;
-    for (uint32_t digit = 0; count > 0 && digit < DIGITS; ++digit) {
-        if (counts[digit][digit_of(keys, numbers[0], digit)] < count) {
-            sort_by_digit(from, to, count, keys, digit, counts[digit]);
-            uint32_t *other = from;
-            from = to;
-            to = other;
-        }
-    }
-    if (from != numbers) {
-        memcpy(numbers, from, count * sizeof *numbers);
-    }
-}
-#else
 /* Whether a stands before b. The bits of floats that are not negative are ordered as the floats are. */
 static bool before(uint32_t a, uint32_t b, const float *keys)
 {
@@ -260,9 +212,8 @@ static void sift_down(uint32_t *numbers, uint32_t root, uint32_t count, const fl
 }
 
 /* In place, no recursion, n log n whatever comes. */
-static void sort_by_keys(uint32_t *numbers, uint32_t count, const float *keys, uint32_t *room)
+static void sort_by_keys(uint32_t *numbers, uint32_t count, const float *keys)
 {
-    (void)room;
     for (uint32_t root = count / 2; root-- > 0;) {
         sift_down(numbers, root, count, keys);
     }
@@ -273,12 +224,11 @@ static void sort_by_keys(uint32_t *numbers, uint32_t count, const float *keys, u
         sift_down(numbers, 0, end, keys);
     }
 }
-#endif
 
 void gs_units_sort(uint32_t *numbers, uint32_t count, const float *keys, uint32_t *room)
 {
     if (keys) {
-        sort_by_keys(numbers, count, keys, room);
+        sort_by_keys(numbers, count, keys);
     } else {
         sort_ascending(numbers, count, room);
     }

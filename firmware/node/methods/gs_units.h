@@ -30,7 +30,7 @@ static inline uint32_t gs_unit_size(const gs_unit_t *unit)
 float gs_units_importance(const gs_unit_t *unit, const float *scores, uint32_t reduce);
 
 /* Sort numbers[count] by keys[number], not negative, greatest first, ties lower number first; ascending without keys. `room`
-   has a bit a unit, in whole words, or, where there are vectors, a word a unit. */
+   has a bit a unit, in whole words. Processors with vectors use gs_rank_lanes.h instead. */
 void gs_units_sort(uint32_t *numbers, uint32_t count, const float *keys, uint32_t *room);
 
 /* A walk over the coordinates of a part, in the order of its values. */

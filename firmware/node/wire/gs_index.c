@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "../base/gs_inline.h"
 #include "../base/gs_spec.h"
 
 static size_t put_leb128(uint32_t number, uint8_t *out)
@@ -32,11 +33,19 @@ static void put_bit(bit_writer_t *writer, uint32_t bit)
 static uint64_t rice_bits(const uint32_t *numbers, uint32_t count, uint32_t low)
 {
     uint64_t bits = (uint64_t)count * (1 + low);
+#if GS_LANES > 1
+    uint32_t ones = count ? numbers[0] >> low : 0; /* The gaps add up to less than the last number. */
+    for (size_t i = 1; i < count; ++i) {
+        ones += (numbers[i] - numbers[i - 1] - 1) >> low;
+    }
+    bits += ones;
+#else
     uint32_t next = 0;
     for (uint32_t i = 0; i < count; ++i) {
         bits += (numbers[i] - next) >> low;
         next = numbers[i] + 1;
     }
+#endif
     return bits;
 }
 
@@ -61,6 +70,48 @@ uint32_t gs_index_low_bits(const uint32_t *numbers, uint32_t count)
     return low;
 }
 
+#if GS_LANES > 1
+/* Collects bits in a register, and stores them a word at a time. */
+typedef struct {
+    uint8_t *out;
+    uint64_t pending;
+    uint32_t count; /* of the pending bits, below 64 */
+} word_writer_t;
+
+/* Append a code of 1 to 63 bits. */
+static inline void put_code(word_writer_t *words, uint64_t code, uint32_t width)
+{
+    words->pending |= code << words->count;
+    words->count += width;
+    if (words->count >= 64) {
+        const uint64_t word = words->pending;
+        memcpy(words->out, &word, sizeof word);
+        words->out += sizeof word;
+        words->count -= 64;
+        words->pending = code >> (width - words->count);
+    }
+}
+
+/* `next` is the number that has the gap 0. */
+static void put_gaps(bit_writer_t *writer, const uint32_t *numbers, uint32_t count, uint32_t low, uint32_t next)
+{
+    word_writer_t words = {writer->bytes + writer->at / 8, 0, (uint32_t)(writer->at % 8)};
+    words.pending = words.count ? *words.out : 0;
+    const uint64_t low_mask = ((uint64_t)1 << low) - 1;
+    for (const uint32_t *const end = numbers + count; numbers < end; next = *numbers++ + 1) {
+        const uint32_t gap = *numbers - next;
+        uint32_t ones = gap >> low;
+        for (; GS_RARELY(ones >= 32); ones -= 32) {
+            put_code(&words, UINT32_MAX, 32);
+        }
+        put_code(&words, ((2 * (gap & low_mask) + 1) << ones) - 1, ones + 1 + low);
+    }
+    writer->at = 8 * (size_t)(words.out - writer->bytes) + words.count;
+    for (uint32_t bit = 0; bit < words.count; bit += 8) {
+        *words.out++ = (uint8_t)(words.pending >> bit);
+    }
+}
+#else
 /* `next` is the number that has the gap 0. */
 static void put_gaps(bit_writer_t *writer, const uint32_t *numbers, uint32_t count, uint32_t low, uint32_t next)
 {
@@ -76,6 +127,7 @@ static void put_gaps(bit_writer_t *writer, const uint32_t *numbers, uint32_t cou
         next = numbers[i] + 1;
     }
 }
+#endif
 
 void gs_index_put_gaps(const uint32_t *numbers, uint32_t count, uint32_t low_bits, uint8_t *out, size_t at)
 {
@@ -252,37 +304,51 @@ bool gs_index_next(gs_index_t *index, uint32_t *unit)
 }
 
 #if GS_LANES > 1
-/* Take the next gap of a Rice code out of eight bytes; returns false where it may not lie in them. */
-static bool quick_gap(gs_index_t *index, uint64_t *gap)
+/* Decode up to `most` numbers of a Rice code, a word at a time. This stops ahead of the end and of anything malformed,
+   which it leaves to gs_index_next. */
+static uint32_t take_rice(gs_index_t *index, uint32_t *units, uint32_t most)
 {
     const uint32_t low = index->low_bits;
-    uint64_t bits;
-    if (index->at / 8 + sizeof bits > index->len) {
-        return false;
+    const uint64_t low_mask = ((uint64_t)1 << low) - 1;
+    const size_t len = index->len;
+    size_t at = index->at;
+    uint64_t next = index->next;
+    uint32_t count = 0;
+    for (uint64_t word; len >= sizeof word && at < 8 * len && count < most;) {
+        const size_t byte = at / 8 < len - sizeof word ? at / 8 : len - sizeof word;
+        const uint32_t skipped = (uint32_t)(at - 8 * byte);
+        const uint32_t width = skipped ? 64 - skipped : 63;
+        memcpy(&word, index->data + byte, sizeof word);
+        /* The bits are inverted, so that a code begins with zeros. The sign ends those, also after any shift. */
+        int64_t inverse = (int64_t)(~word >> skipped) | INT64_MIN;
+        uint32_t *unit = units + count;
+        int32_t left = (int32_t)width;
+        uint32_t ones;
+        while ((int32_t)((ones = (uint32_t)__builtin_ctzll((uint64_t)inverse)) + low) < left && unit < units + most) {
+            next += ((uint64_t)ones << low) + (~(uint64_t)(inverse >> 1 >> ones) & low_mask);
+            *unit++ = (uint32_t)next++;
+            left -= (int32_t)(ones + 1 + low);
+            inverse = inverse >> (1 + low) >> ones;
+        }
+        if (next > index->units || (unit == units + count && ones == 0)) {
+            break;
+        }
+        if (unit == units + count) { /* The code is longer than the word, so take only its ones. */
+            ones = ones < width ? ones : width;
+            at += ones;
+            next += (uint64_t)ones << low;
+        } else {
+            count = (uint32_t)(unit - units);
+            index->at = at += width - (uint32_t)left;
+            index->next = (uint32_t)next;
+        }
     }
-    memcpy(&bits, index->data + index->at / 8, sizeof bits);
-    bits >>= index->at % 8;
-    const uint32_t high = ~bits ? (uint32_t)__builtin_ctzll(~bits) : 64;
-    if (high + 1 + low > 64 - 7) {
-        return false;
-    }
-    *gap = (uint64_t)high << low | (bits >> (high + 1) & (((uint64_t)1 << low) - 1));
-    index->at += high + 1 + low;
-    return true;
+    return count;
 }
 
 uint32_t gs_index_some(gs_index_t *index, uint32_t *units, uint32_t most)
 {
-    uint32_t count = 0;
-    for (uint64_t gap; index->ok && index->coding == GS_CODING_RICE && count < most && quick_gap(index, &gap);
-         ++count) {
-        if (gap >= index->units - index->next) {
-            index->ok = false;
-            return count;
-        }
-        units[count] = index->next + (uint32_t)gap;
-        index->next = units[count] + 1;
-    }
+    uint32_t count = index->ok && index->coding == GS_CODING_RICE ? take_rice(index, units, most) : 0;
     while (count < most && gs_index_next(index, &units[count])) {
         ++count;
     }
