@@ -85,7 +85,8 @@ GROUPS: Final = {
     "extensions": Group(
         _VECTORIZED,
         (
-            *_under(NODE, "rules methods/gs_hessian.c methods/gs_liar.c methods/gs_private.c methods/gs_robust.c"),
+            *_under(NODE, "rules exchange/gs_tile.c"),
+            *_under(f"{NODE}/methods", "gs_hessian.c gs_liar.c gs_median_lanes.c gs_private.c gs_robust.c"),
             *(f"{NODE}/nn/tasks/gs_task_{task.name.lower()}.c" for task in Task if task is not Task.CLASSIFICATION),
         ),
         depends_on_lanes=True,

@@ -13,7 +13,18 @@ import pytest
 pytestmark = pytest.mark.long
 
 HERE = Path(__file__).parent
-FILES = ("config", "model_core", "units_core", "wire_core", "policy_core", "node", "node_cnn", "node_fuzz", "slices")
+FILES = (
+    "config",
+    "model_core",
+    "units_core",
+    "wire_core",
+    "policy_core",
+    "robust_core",
+    "node",
+    "node_cnn",
+    "node_fuzz",
+    "slices",
+)
 RUNTIME = {"gcc": "libasan.so", "clang": "libclang_rt.asan-x86_64.so"}
 
 

@@ -79,6 +79,50 @@ def test_merges_are_those_of_a_slow_reading(rule: dict[str, Any], count: int) ->
         assert report["messages_merged"] == count
 
 
+def inserted(values: list[F32]) -> list[F32]:
+    """Put each value behind those that are not greater, as 6.14 says. That orders +0, -0 and NaN too."""
+    found: list[F32] = []
+    for value in values:
+        at = len(found)
+        while at and found[at - 1] > value:
+            at -= 1
+        found.insert(at, value)
+    return found
+
+
+@pytest.mark.parametrize("count", [1, 2, 3, 4, 7])
+@pytest.mark.parametrize("is_sparse", [False, True])
+@pytest.mark.parametrize("trim", [None, 1, 2])
+def test_ties_zeros_and_own_weights_that_are_not_finite(trim: int | None, is_sparse: bool, count: int) -> None:
+    draw = np.random.default_rng(count)
+    usual = np.array([-1.5, -1e-45, -0.0, -0.0, 0.0, 0.0, 1e-45, 0.25], F32)
+    own = draw.choice(np.r_[usual, np.array([np.inf, -np.inf, np.nan, 3e38], F32)], P)
+    held = [draw.choice(P, P // 2, replace=False) if is_sparse else range(P) for _ in range(count)]
+    messages = [{int(c): draw.choice(usual) for c in coordinates} for coordinates in held]
+    expected = own.copy()
+    for c in set().union(*messages):
+        column = inserted([own[c], *(values[c] for values in messages if c in values)])
+        n = len(column)
+        if trim is None:
+            middle = column[n // 2] if n % 2 else (column[n // 2 - 1] + column[n // 2]) * F32(0.5)
+        else:
+            cut = min(trim, (n - 1) // 2)
+            middle = np.add.accumulate([F32(0), *column[cut : n - cut]])[-1] / F32(n - 2 * cut)
+        expected[c] = middle if np.isfinite(middle) else own[c]
+    rule = {"robust": Robust.MEDIAN} if trim is None else {"robust": Robust.TRIMMED, "trim": trim}
+    policy = {"policy": PolicyKind.TOPK, "top": P - 1} if is_sparse else {"policy": PolicyKind.DPSGD}
+    with Node(words(lr=0.0, fifo=7, nodes=8, peers_max=7, **policy, **rule)) as node:
+        assert node.start() == OK
+        node.ready(list(range(1, count + 1)))
+        node.train(0)
+        node.ffi.memmove(node.lib.probe_weights(node._probe, node.ffi.new("uint32_t *")), own.tobytes(), 4 * P)
+        for src, values in enumerate(messages, 1):
+            payload = segment(values, 1.0, kind=Unit.PARAMETER if is_sparse else None)
+            assert node.data(src, MessageType.SEGMENT, payload, 0) == OK
+        node.commit(0)
+        assert node.weights.tobytes() == expected.tobytes()
+
+
 def test_the_median_of_five_ignores_one_that_is_far_away() -> None:
     messages = [(src, whole(value, 1.0)) for src, value in ((1, 0.25), (2, 0.5), (3, -900.0 / P**0.5), (4, 0.375))]
     node, w, _ = merged({"policy": PolicyKind.DPSGD, "robust": Robust.MEDIAN, "fifo": 4}, messages)

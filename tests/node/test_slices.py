@@ -121,6 +121,15 @@ def test_overlapping_slices_give_a_liar_only_one_vote():
         assert node.weights == pytest.approx(expected)
 
 
+def test_of_overlapping_slices_a_median_takes_only_ascending_coordinates():
+    with opened(**GIST, robust=Robust.MEDIAN) as node:
+        expected = averaged(node.weights, {3: 8, 5: 2, 6: 4})
+        assert node.frame(fragment(0, a_slice(3, [8, 2], index="010", is_last=False))) == OK
+        assert node.frame(fragment(1, a_slice(4, [9, 9, 4], index="000", is_last=False))) == OK
+        node.commit(1)
+        assert node.weights.tolist() == expected.tolist()
+
+
 MALFORMED = {
     "only a header": (GIST, data_frame(a_slice(3, []))),
     "a cut header": (GIST, data_frame(MESSAGE[2][:17])),

@@ -1,6 +1,7 @@
 #include "gs_robust.h"
 
 #include "../exchange/gs_fifo.h"
+#include "gs_median_lanes.h"
 
 /* A waiting message on its way through the coordinates, which it names in ascending order. */
 typedef struct {
@@ -9,10 +10,12 @@ typedef struct {
     float value;
 } reader_t;
 
+#if GS_LANES == 1
 static size_t readers_bytes(const gs_config_t *config)
 {
     return (config->fifo * sizeof(reader_t) + 7) / 8 * 8;
 }
+#endif
 
 size_t gs_robust_bytes(const gs_config_t *config)
 {
@@ -22,7 +25,11 @@ size_t gs_robust_bytes(const gs_config_t *config)
     case GS_ROBUST_CLIPPED:
         return config->fifo * sizeof(float);
     default:
+#if GS_LANES > 1
+        return gs_median_lanes_bytes(config);
+#else
         return readers_bytes(config) + (config->fifo + 1) * sizeof(float);
+#endif
     }
 }
 
@@ -46,6 +53,7 @@ static void move_on(const gs_node_t *node, reader_t *reader)
 
 /* --- median and trimmed mean ------------------------------------------------------------------------------------ */
 
+#if GS_LANES == 1
 /* Put a value behind those that are not greater. */
 static void insert(float *sorted, uint32_t count, float value)
 {
@@ -90,6 +98,7 @@ static void merge_ranked(gs_node_t *node)
         node->start[c] = count > 1 ? middle_of(&node->config, sorted, count) : node->w[c];
     }
 }
+#endif
 
 /* --- clipping --------------------------------------------------------------------------------------------------- */
 
@@ -184,6 +193,10 @@ void gs_robust_merge(gs_node_t *node)
     if (node->config.robust == GS_ROBUST_CLIPPED) {
         merge_clipped(node);
     } else {
+#if GS_LANES > 1
+        gs_median_lanes_merge(node);
+#else
         merge_ranked(node);
+#endif
     }
 }

@@ -1,0 +1,53 @@
+#include "gs_tile.h"
+
+#if GS_LANES > 1
+
+static void read_next_run(const gs_node_t *node, gs_tile_source_t *source)
+{
+    source->values = gs_reader_run(node, &source->reader, &source->run, source->buffer);
+    source->taken = 0;
+}
+
+void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *source)
+{
+    gs_fifo_read(node, message, &source->reader);
+    read_next_run(node, source);
+}
+
+bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width, const float *gaps,
+                  float *row)
+{
+    const gs_run_t *run = &source->run;
+    uint32_t next = first;
+    /* First copy the runs that follow each other without a gap. For most messages, that is all. */
+    while (source->values && run->adjacent && run->c[0] + source->taken == next && next < first + width) {
+        const uint32_t count = gs_min_u32(run->count - source->taken, first + width - next);
+        memcpy(row + (next - first), source->values + source->taken, count * sizeof *row);
+        next += count;
+        source->taken += count;
+        if (source->taken == run->count) {
+            read_next_run(node, source);
+        }
+    }
+    if (next == first + width) {
+        return true;
+    }
+    memcpy(row + (next - first), gaps + (next - first), (first + width - next) * sizeof *row);
+    for (; source->values; read_next_run(node, source)) {
+        const float *values = source->values;
+        uint32_t taken = source->taken;
+        for (uint32_t c; taken < run->count && (c = gs_run_coordinate(run, taken)) < first + width; ++taken) {
+            if (c >= next) {
+                row[c - first] = values[taken];
+                next = c + 1;
+            }
+        }
+        if (taken < run->count) {
+            source->taken = taken;
+            break;
+        }
+    }
+    return next > first;
+}
+
+#endif
