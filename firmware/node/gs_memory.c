@@ -38,7 +38,7 @@ static size_t message_bytes(const gs_facts_t *facts)
     return greater(facts->message_bytes, GS_ERROR_BYTES_MAX); /* METRICS has room of its own */
 }
 
-/* What gs_units_sort needs, where messages name units; an author's rules may sort them for other ends. */
+/* What sorting units needs, where messages name units; an author's rules may sort them for other ends. */
 static size_t sorting_bytes(const gs_config_t *config, const gs_facts_t *facts)
 {
     const size_t units = config->model.parameters; /* at most */
@@ -100,6 +100,9 @@ static void list_parts(const gs_config_t *config, const gs_facts_t *facts, const
     const size_t plan_bytes = config->planned_rounds ? sizeof(gs_plan_t) : 0; /* It follows the FIFO's weights. */
     parts[PART_POLICY] = (gs_arena_part_t){"policy", aligned(facts->memory_bytes) + fifo * sizeof(float) + plan_bytes};
     parts[PART_ROBUST] = (gs_arena_part_t){"robust merge", gs_robust_bytes(config)};
+#if GS_LANES > 1
+    parts[PART_ROBUST].bytes = greater(parts[PART_ROBUST].bytes, gs_rules_pairs_bytes(config));
+#endif
     parts[PART_REASSEMBLY] =
         (gs_arena_part_t){"reassembly", reassembly_places(config, facts) *
                                             (aligned(sizeof(gs_place_t)) + reassembly_bytes(config, facts))};

@@ -16,7 +16,17 @@ pytestmark = [
 ]
 
 HERE = Path(__file__).parent
-AGAIN = ("hashes", "rng_core", "math_core", "cobs_core", "index_core", "quant_core", "nn_core", "perceptron_products")
+AGAIN = (
+    "hashes",
+    "rng_core",
+    "math_core",
+    "cobs_core",
+    "index_core",
+    "quant_core",
+    "nn_core",
+    "perceptron_products",
+    "selection",
+)
 RUN_TIMES = {"gcc": "libasan.so", "clang": "libclang_rt.asan-x86_64.so"}
 TOO_SMALL = """
 from tests.node.parts import load

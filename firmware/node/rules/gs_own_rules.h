@@ -15,6 +15,11 @@ const char *gs_rules_failed_at(const gs_node_t *node, const char **what);
 size_t gs_rules_kept_bytes(const gs_config_t *config);
 size_t gs_rules_scratch_bytes(const gs_config_t *config);
 
+#if GS_LANES > 1
+/* The bytes that comparing pairs of models needs in node->robust (gs_rules_pairs.h). */
+size_t gs_rules_pairs_bytes(const gs_config_t *config);
+#endif
+
 void gs_rules_start_anew(gs_node_t *node);
 void gs_rules_forget_peers(gs_node_t *node);
 void gs_rules_begin_round(gs_node_t *node);

@@ -20,6 +20,22 @@ static inline const gs_rules_class_t *class_of(const gs_node_t *node, uint32_t n
 
 /* --- memory ------------------------------------------------------------------------------------------------------- */
 
+#if GS_LANES > 1
+#define PAIRS_ARRAYS 4u
+
+/* The state of a loop over pairs of models (gs_rules_pairs.h). */
+typedef struct {
+    float *arrays[PAIRS_ARRAYS];   /* that have yet to be written */
+    uint32_t models[PAIRS_ARRAYS]; /* that they stand for: 0 is the node's own, and m + 1 is message m */
+    uint32_t count;
+    bool is_open;
+    bool has_table;
+} pairs_t;
+
+/* Within such a loop, note that out[parameters] gets a model. If this returns false, the caller copies it. */
+bool gs_rules_pairs_note(const gs_rules_node_t *view, uint32_t model, float *out);
+#endif
+
 /* Of this round; ahead of the classes' scratch memory, and zeros at its start as that is. */
 typedef struct {
     const char *failed_at; /* NULL: nowhere */
@@ -28,6 +44,9 @@ typedef struct {
     uint32_t packed;        /* parts */
     size_t packed_bytes;    /* of the part in node->message */
     bool has_packed;        /* a part, which may be empty */
+#if GS_LANES > 1
+    pairs_t pairs;
+#endif
 } round_t;
 
 static inline size_t rules_aligned(size_t bytes)

@@ -106,6 +106,11 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
         !gs_rules_take(view, view->parameters, where)) {
         return 0.0f;
     }
+#if GS_LANES > 1
+    if (gs_rules_pairs_note(view, message + 1, out)) {
+        return gs_rules_field(view, message, where);
+    }
+#endif
     gs_reader_t reader;
     gs_run_t run;
     float buffer[GS_RUN];

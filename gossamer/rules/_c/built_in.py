@@ -8,9 +8,9 @@ from typing import Final
 
 from gossamer.rules._c.classes import struct
 from gossamer.rules._c.comments import class_comment, comment
-from gossamer.rules._c.function import TrustedFunction
 from gossamer.rules._c.names import Constants
 from gossamer.rules._c.policy import policy_code
+from gossamer.rules._c.trusted import TrustedFunction
 from gossamer.rules._layout import option_places
 from gossamer.rules._reading.classes import ReadClass
 

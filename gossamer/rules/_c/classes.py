@@ -11,6 +11,7 @@ from gossamer.rules._c.comments import class_comment, comment, field_remarks
 from gossamer.rules._c.function import Function
 from gossamer.rules._c.literals import C_TYPES, literal, text
 from gossamer.rules._c.names import Constants, safe
+from gossamer.rules._c.pairs import find_pairs
 from gossamer.rules._c.temporaries import pool_bytes, tables, temporaries
 from gossamer.rules._checking.writes import Writes
 from gossamer.rules._layout import (
@@ -77,11 +78,13 @@ class ClassWriter:
         used = {("kept", name) for name in by_peers(self._read)}
         used |= {("kept", name) for name, item in arrays(self._read, "kept").items() if item.value}
         assert self._read.ranges
-        for method in with_widths(self._read.methods, self._read.ranges):
+        methods = list(with_widths(self._read.methods, self._read.ranges))
+        pairs = find_pairs(methods)
+        for method in methods:
             source = self._read.sources[method.name]
             written = self._writes.of(method.name)
             own = None if self._read.methods is self._read.written else self._read.temporaries
-            function = Function(self._prefix, method, source, self._constants, written, own)
+            function = Function(self._prefix, method, source, self._constants, written, own, pairs)
             functions.append(function.text(method.name in self._read.entries))
             used |= function.arrays
         for home in HOMES:

@@ -10,7 +10,9 @@ from typing import Final
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment, docstring, quoted, remarks, without_comments
 from gossamer.rules._c.literals import C_TYPES, ELEMENT_TYPES, ZEROS, accessor, declaration, folded, literal, text
-from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe
+from gossamer.rules._c.names import Constants, Names, assigned, constant_name, homes, loop_names, mentioned, safe, used
+from gossamer.rules._c.pairs import Pairs
+from gossamer.rules._c.sums import long_sum
 from gossamer.rules._table import CHANGING, COSTLY, FUNCTIONS, PACKS
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules.errors import Source
@@ -27,7 +29,8 @@ class Function:
     """One function.
 
     `constants` collects the named numbers that it uses. `written` are the homes and names of the arrays that the method
-    writes to, and `temporaries` those of its class, or None if it has no operations on arrays.
+    writes to, and `temporaries` those of its class, or None if it has no operations on arrays. `pairs` are the
+    class's loops over pairs of models.
     """
 
     def __init__(
@@ -38,11 +41,14 @@ class Function:
         constants: Constants,
         written: Collection[tuple[str, str]] = (),
         temporaries: Mapping[str, tree.Temporary] | None = None,
+        pairs: Pairs | None = None,
     ) -> None:
+        self._pairs = pairs or Pairs()
         self._has_views = temporaries is not None
         self._temporaries = temporaries or {}
         self._remarked: set[int] = set()  # the statements whose comments have been written
         self._array_loops = 0  # that are open
+        self._additions: set[int] = set()  # the statements that add a term to a long sum
         self._written = written
         self._prefix = prefix
         self._method = method
@@ -56,7 +62,7 @@ class Function:
         self._below: dict[str, Expr] = {}  # a loop's name -> what it stays below
         self._lines: list[str] = []
         self._ends = 0
-        self._used = _used(method)
+        self._used = used(method)
         self._types = {piece.name: piece.type for piece in tree.inside(method) if isinstance(piece, tree.Local)}
         self._types |= {piece.name: piece.first.type for piece in tree.inside(method) if isinstance(piece, tree.For)}
 
@@ -129,20 +135,16 @@ class Function:
 
     def _statement(self, piece: Piece, depth: int, declare: bool) -> None:
         match piece:
+            case tree.Assign(target=target, value=tree.Binary(right=term)) if id(piece) in self._additions:
+                self._put(depth, f"GS_RULES_SUM_ADD({self._value(target)}, {self._value(term)});")
             case tree.Assign(target=target, value=value):
                 self._assign(target, value, depth, declare)
             case tree.Do(call=call):
                 self._put(depth, f"{'' if call.type == 'none' else '(void)'}{self._value(call, _UNARY)};")
             case tree.If():
                 self._if(piece, depth, "if")
-            case tree.While(test=test, body=body):
-                self._put(depth, f"while ({self._value(test)}) {{")
-                if not isinstance(piece, tree.Loop):
-                    self._take("1", piece, depth + 1)
-                self._block(body, depth + 1)
-                self._put(depth, "}")
-            case tree.For():
-                self._for(piece, depth)
+            case tree.While() | tree.For():
+                self._loop(piece, depth)
             case tree.Return(value=value):
                 self._put(depth, f"return {self._value(value)};" if value else "return;")
             case tree.Break():
@@ -206,6 +208,21 @@ class Function:
         self._put(depth + 1, "return;" if result == "none" else f"return {ZEROS[result]};")
         self._put(depth, "}")
 
+    def _loop(self, piece: tree.While | tree.For, depth: int) -> None:
+        """Write a loop, with the macros of gs_rules_pairs.h if it takes part in comparing models."""
+        before, after = self._pairs.around(piece, self._value)
+        self._lines += ["    " * depth + line for line in before]
+        inner = depth + (id(piece) in self._pairs.shortcuts)
+        if isinstance(piece, tree.For):
+            self._for(piece, inner)
+        else:
+            self._put(inner, f"while ({self._value(piece.test)}) {{")
+            if not isinstance(piece, tree.Loop):
+                self._take("1", piece, inner + 1)
+            self._block(piece.body, inner + 1)
+            self._put(inner, "}")
+        self._lines += ["    " * depth + line for line in after]
+
     def _for(self, piece: tree.For, depth: int) -> None:
         changed = assigned(piece.body)
         first, end = (self._fixed(side, changed, depth) for side in (piece.first, piece.end))
@@ -220,7 +237,13 @@ class Function:
         name = self._local(piece.name)
         direct = piece.name in self._loops
         counter = name if direct else self._names.take(f"counter {id(piece)}", f"{name}_next")
-        self._put(depth, f"for ({C_TYPES[piece.first.type]} {counter} = {first}; {counter} < {end}; ++{counter}) {{")
+        addition = self._long_sum(piece, is_nested=self._array_loops > is_lowered) if direct else None
+        if addition:
+            self._additions.add(id(addition))
+            self._put(depth, f"GS_RULES_SUM_FOR({self._value(addition.target)}, {counter}, {first}, {end}) {{")
+        else:
+            kind = C_TYPES[piece.first.type]
+            self._put(depth, f"for ({kind} {counter} = {first}; {counter} < {end}; ++{counter}) {{")
         if not direct:
             self._put(depth + 1, f"{name} = {counter};")
         outer = self._below.pop(piece.name, None)
@@ -232,6 +255,9 @@ class Function:
             self._below[piece.name] = outer
         self._array_loops -= is_lowered
         self._put(depth, "}")
+
+    def _long_sum(self, piece: tree.For, *, is_nested: bool) -> tree.Assign | None:
+        return long_sum(piece, is_nested=is_nested)
 
     def _fixed(self, side: Expr, changed: set[str], depth: int) -> str:
         """Return the end of a range as something that stays what it is while the loop runs."""
@@ -464,37 +490,10 @@ class Function:
         return self._once(own, f"{kind} *const {{}} = {accessor(self._prefix, array.home, name)}(node);")
 
 
-class TrustedFunction(Function):
-    """A function of a built-in class. It is tested with the core, so it neither counts steps nor checks indices."""
-
-    def _budget(self) -> str:
-        return ""
-
-    def _take(self, steps: str, piece: Piece, depth: int) -> None:
-        """Count no steps."""
-
-    def _index(self, element: tree.Element, index: Expr) -> str:
-        return self._value(index)
-
-
 def _counts(piece: Piece) -> bool:
     """Tell whether a piece may take steps."""
     costly = isinstance(piece, tree.Verb) and piece.name in COSTLY
     return costly or isinstance(piece, tree.For | tree.While | tree.Helper | tree.Take)
-
-
-def _used(piece: Piece) -> set[str]:
-    """Return the names that are read for anything but their own next value."""
-    if isinstance(piece, tree.Local) or (type(piece) is tree.Array and piece.home == "argument"):
-        return {piece.name}
-    if isinstance(piece, tree.Pointer):
-        return set()
-    if isinstance(piece, tree.Window):  # Its length is written only where it is passed.
-        return _used(piece.base) | _used(piece.offset)
-    found = {name for part in tree.parts(piece) for name in _used(part)}
-    if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Local):
-        found.discard(piece.target.name)
-    return found
 
 
 def _at_most(end: Expr, length: Expr) -> bool:

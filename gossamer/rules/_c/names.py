@@ -133,6 +133,20 @@ def mentioned(pieces: Iterable[Piece]) -> set[str]:
     return found
 
 
+def used(piece: Piece) -> set[str]:
+    """Return the names that are read for anything but their own next value."""
+    if isinstance(piece, tree.Local) or (type(piece) is tree.Array and piece.home == "argument"):
+        return {piece.name}
+    if isinstance(piece, tree.Pointer):
+        return set()
+    if isinstance(piece, tree.Window):  # Its length is written only where it is passed.
+        return used(piece.base) | used(piece.offset)
+    found = {name for part in tree.parts(piece) for name in used(part)}
+    if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Local):
+        found.discard(piece.target.name)
+    return found
+
+
 def assigned(pieces: Iterable[Piece]) -> set[str]:
     """Return the author's names that some pieces give a value."""
     found = set()

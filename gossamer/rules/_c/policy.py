@@ -11,9 +11,10 @@ from typing import Final
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._c.comments import comment, field_remarks
-from gossamer.rules._c.function import ATOM, TrustedFunction
+from gossamer.rules._c.function import ATOM
 from gossamer.rules._c.literals import C_TYPES, declaration, literal
 from gossamer.rules._c.names import Constants
+from gossamer.rules._c.trusted import TrustedFunction
 from gossamer.rules._layout import WIDTHS, arrays
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules.declare import TYPE_NAMES
