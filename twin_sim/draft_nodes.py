@@ -121,6 +121,6 @@ class DraftNodes(NativeNodes):
             one = self._ffi.new("gs_native_work_t *", work[0])
             one.begun, one.count = place, place + 1
             if self._error is None:
-                self._lib.gs_native_serve(one, 1)
+                self._lib.gs_native_serve(one)
         finally:
             requests.put(None)

@@ -103,17 +103,12 @@ class NativeCoordinator(Coordinator):
     def _carry_and_ask(
         self, question: MessageType, number: int, here: NDArray[np.bool_], lost: NDArray[np.int64]
     ) -> None:
-        self._nodes.turn()
         plan, present = self._job.plan, np.nonzero(here)[0]
-        order: NDArray[np.int64] | int = plan.first_heard(number)
+        self._nodes.turn(plan.first_heard(number))
         if not plan.leaves_frames_alone or len(present) < len(here):
-            frames = self._nodes.under_way()
-            src, dst, seq = (frames[name].astype(np.int64) for name in ("src", "dst", "seq"))
-            order, corrupted = self._fates(number, src, dst, seq, here, lost)
-            if corrupted.any():
-                self._nodes.change(np.nonzero(corrupted)[0], corrupt)
+            self._nodes.set_fates(*self._copies(number, *self._nodes.under_way(), here, lost), corrupt)
         seqs = self._dialogue.next_seqs()
-        self._check(self._nodes.carry_and_ask(order, question, number, present, seqs))
+        self._check(self._nodes.carry_and_ask(question, number, present, seqs))
 
     def _check(self, is_done: bool) -> None:
         """Raise what a node says that has not done its part."""

@@ -10,16 +10,59 @@
 
 #define GS_LENDER_IN_ARENA SIZE_MAX
 
+typedef struct gs_lender gs_lender_t;
+
+/* What the encoder knows of a message. Each array is empty if it does not apply. */
 typedef struct {
+    const uint32_t *list; /* The coordinates of its values, which receivers can borrow too. */
+    uint32_t listed;
+    const float *floats; /* All its values, as receivers will read them. */
+    uint32_t float_count;
+} gs_lender_contents_t;
+
+struct gs_lender {
     gs_node_t node;
     size_t bench_at[PARTS]; /* The offset of each part on a bench, or GS_LENDER_IN_ARENA. */
     uint8_t *first_bench;   /* The bench to use during gs_node_init. */
-} gs_lender_t;
+    /* See gs_lender_begin_message. */
+    void (*begin_message)(gs_lender_t *lender, const gs_lender_contents_t *contents);
+    /* Take over the mean of the node's weights and the waiting messages, which are whole models. The port reads the FIFO during
+       the call, and passes the mean to gs_merge_settle before the node's next step or frame. */
+    void (*defer_mean)(gs_lender_t *lender, float own);
+    bool is_deferred; /* This is set by defer_mean, until the port has settled the weights. */
+    /* The port has computed the CRCs for the next report, with that mean. */
+    bool has_crcs;
+    uint32_t weights_crc;
+    uint32_t tensor_crcs[2 * GS_LAYERS_ROOM];
+};
+
+/* This lies directly ahead of the payload of a lent message. */
+typedef struct {
+    uint32_t list_back; /* The message's list of units begins so many bytes ahead of the payload; 0 if it has none. */
+} gs_loan_t;
+
+/* Whether a node is a lender whose callbacks the core uses. Builds without vectors have the chip's code, which does not. */
+static inline bool gs_node_is_lender(const gs_node_t *node)
+{
+    return GS_LANES > 1 && node->port.lent;
+}
 
 static inline gs_lender_t *gs_lender_of(gs_node_t *node)
 {
     return (gs_lender_t *)(void *)node;
 }
+
+/* Announce that a new message will be written to node->message, so that the port can keep the last one where it is, and
+   point node->message elsewhere. */
+static inline void gs_lender_begin_message(gs_node_t *node, gs_lender_contents_t contents)
+{
+    if (gs_node_is_lender(node)) {
+        gs_lender_of(node)->begin_message(gs_lender_of(node), &contents);
+    }
+}
+
+/* Move `count` weights from number `first` on to their merged values (SPEC.md 6.12). Only builds with vectors have this. */
+void gs_merge_settle(gs_node_t *node, const float *merged, uint32_t first, uint32_t count);
 
 /* Point the node's temporary parts at a bench, whose contents are arbitrary. */
 static inline void gs_lender_use_bench(gs_lender_t *lender, uint8_t *bench)

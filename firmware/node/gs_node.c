@@ -406,6 +406,16 @@ static gs_err_t take_message(gs_node_t *node, const gs_frame_t *frame, uint32_t 
     }
 }
 
+#if GS_LANES > 1
+/* Note `count` consecutive sequence numbers at once. The last of them is new. */
+static void note_frames(gs_window_t *window, uint32_t last, uint32_t count)
+{
+    const uint64_t run = count < GS_REPLAY_WINDOW ? ((uint64_t)1 << count) - 1 : UINT64_MAX;
+    gs_window_note(window, last);
+    window->seen |= run << (window->greatest - last);
+}
+#endif
+
 /* Take a frame that is what it says, or a whole message in the place of its last frame; `frames` and `bytes` count. */
 static gs_err_t accept_frame(gs_node_t *node, const gs_frame_t *frame, uint32_t frames, uint32_t bytes)
 {
@@ -450,9 +460,15 @@ static gs_err_t accept_frame(gs_node_t *node, const gs_frame_t *frame, uint32_t 
     if (err == GS_ERR_FRAME) {
         return drop(node, GS_METRIC_DROPPED_REPLAY);
     }
+#if GS_LANES > 1
+    if (!is_broadcast) {
+        note_frames(window, frame->seq, frames);
+    }
+#else
     for (uint32_t before = is_broadcast ? 0 : frames; before-- > 0;) {
         gs_window_note(window, frame->seq - before);
     }
+#endif
     if (err) {
         return gs_node_tell_error(node, err);
     }

@@ -2,6 +2,7 @@
 #include "base/gs_crc.h"
 #include "exchange/gs_frugal.h"
 #include "exchange/gs_segment.h"
+#include "gs_lender.h"
 #include "methods/gs_policy.h"
 #include "methods/gs_samplewise.h"
 #include "rules/gs_own_rules.h"
@@ -44,7 +45,9 @@ static void make_report(gs_node_t *node)
         words[losses[i].word] = gs_is_finite(losses[i].loss) ? gs_bits_of(losses[i].loss) : GS_CANONICAL_NAN;
     }
     words[GS_METRIC_ROUND] = node->round;
-    words[GS_METRIC_WEIGHTS_CRC] = gs_crc32(0, node->w, config->model.parameters * sizeof(float));
+    gs_lender_t *lender = gs_node_is_lender(node) && gs_lender_of(node)->has_crcs ? gs_lender_of(node) : NULL;
+    words[GS_METRIC_WEIGHTS_CRC] =
+        lender ? lender->weights_crc : gs_crc32(0, node->w, config->model.parameters * sizeof(float));
     words[GS_METRIC_VAL_CORRECT] = score_word(&config->model, node->val_sums, node->n_val);
     words[GS_METRIC_VAL_COUNT] = node->n_val;
     words[GS_METRIC_TEST_COUNT] = is_tested(node) ? config->test_count : 0;
@@ -52,14 +55,20 @@ static void make_report(gs_node_t *node)
     for (uint32_t i = 0; i < GS_METRIC_WORDS; ++i, out += 4) {
         gs_store_u32(out, words[i]);
     }
-    for (uint32_t l = 0; l < config->model.layers; ++l) {
+    for (uint32_t l = 0, tensor = 0; l < config->model.layers; ++l) {
         const gs_layer_t *layer = &config->model.layer[l];
         if (gs_layer_learns(layer)) {
             const float *weights = node->w + layer->at;
-            gs_store_u32(out, gs_crc32(0, weights, layer->weights * sizeof(float)));
-            gs_store_u32(out + 4, gs_crc32(0, weights + layer->weights, gs_layer_biases(layer) * sizeof(float)));
+            gs_store_u32(out,
+                         lender ? lender->tensor_crcs[tensor++] : gs_crc32(0, weights, layer->weights * sizeof(float)));
+            gs_store_u32(out + 4, lender
+                                      ? lender->tensor_crcs[tensor++]
+                                      : gs_crc32(0, weights + layer->weights, gs_layer_biases(layer) * sizeof(float)));
             out += 8;
         }
+    }
+    if (lender) {
+        lender->has_crcs = false;
     }
     out = gs_rules_report(node, out);
     gs_node_end_ticks(node, GS_PHASE_EVALUATE);

@@ -547,16 +547,32 @@ class Coordinator:
 
         Adds to `lost`, by source.
         """
-        plan, nodes = self._job.plan, self._settings.nodes
+        plan = self._job.plan
         order = np.lexsort((seq, plan.delivery_key(src, number)))
         if plan.leaves_frames_alone and here.all() and not self.unfinished:
             return order, np.zeros(len(order), np.bool_)
+        copies, corrupted = self._copies(number, src, dst, seq, here, lost)
+        return np.repeat(order, copies[order]), corrupted
+
+    def _copies(
+        self,
+        number: int,
+        src: NDArray[np.int64],
+        dst: NDArray[np.int64],
+        seq: NDArray[np.int64],
+        here: NDArray[np.bool_],
+        lost: NDArray[np.int64],
+    ) -> tuple[NDArray[np.uint8], NDArray[np.bool_]]:
+        """Return how many times each frame arrives, and whether it is changed. Adds to `lost`, by source."""
+        plan, nodes = self._job.plan, self._settings.nodes
         reached = np.concatenate([here, [True]])[np.minimum(dst, nodes)]  # the last one is the server
         gone = plan.lost(src, dst, number, seq) | ~reached | self._attendance.reused(src, seq)
         lost += plan.count_lost(np.bincount(src[gone & (src < nodes)], minlength=nodes), number)
         corrupted = plan.corrupted(src, dst, number, seq)
-        copies = 1 + (plan.duplicated(src, dst, number, seq) & ~corrupted & (dst != SERVER))
-        return np.repeat(order, np.where(gone, 0, copies)[order]), corrupted
+        copies = np.ones(len(src), np.uint8)
+        copies[plan.duplicated(src, dst, number, seq) & ~corrupted & (dst != SERVER)] = 2
+        copies[gone] = 0
+        return copies, corrupted
 
     def _row(self, node: int, report: Metrics | None, lost: int) -> Row:
         if report is None:

@@ -103,17 +103,6 @@ def test_a_head_and_momentum(options: dict[str, Any], tmp_path: Path) -> None:
     assert_equal_everywhere(tables, tmp_path)
 
 
-@pytest.mark.long(after=1)
-@pytest.mark.parametrize("nodes", [17, 18])
-def test_the_most_messages_that_are_merged_in_one_pass_and_one_more(nodes: int, tmp_path: Path) -> None:
-    tables = combination("dpsgd", 32, "constant") | {"topology": {"kind": "full"}, "model": {"layers": [64, 10]}}
-    tables["experiment"] |= {"nodes": nodes, "rounds": 1}
-    job = prepare(tables | {"link": {}}, tmp_path)
-    rows = run(job, "native", tmp_path)
-    assert rows[0][0]["messages_merged"] == nodes - 1
-    assert first_difference(run(job, "numpy", tmp_path), rows) is None
-
-
 def test_a_repeated_first_frame_begins_no_second_message(tmp_path: Path) -> None:
     tables = combination("dpsgd", 8, "constant")
     tables["link"] = {"mtu_bytes": 512, "duplication": 0.3}

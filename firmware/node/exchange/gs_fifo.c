@@ -1,6 +1,7 @@
 #include "gs_fifo.h"
 
 #include "../gs_lend.h"
+#include "../gs_lender.h"
 #include "../rules/gs_own_rules.h"
 
 /* The place of a waiting message in the ring. */
@@ -281,3 +282,22 @@ void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment)
     for (uint32_t fragment = 0; !gs_fifo_get_slice(node, number, fragment, segment); ++fragment) {
     }
 }
+
+#if GS_LANES > 1
+const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len)
+{
+    const uint32_t place = place_of(node, number);
+    *len = node->fifo_lens[place];
+    return message_at(node, place);
+}
+
+const uint32_t *gs_fifo_lent_list(const gs_node_t *node, uint32_t number)
+{
+    const uint8_t *payload = node->port.lent ? node->port.lent[place_of(node, number)] : NULL;
+    gs_loan_t loan = {0};
+    if (payload) {
+        memcpy(&loan, payload - sizeof loan, sizeof loan);
+    }
+    return loan.list_back ? (const uint32_t *)(const void *)(payload - loan.list_back) : NULL;
+}
+#endif

@@ -43,6 +43,14 @@ void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment);
 /* Take one of its slices apart; returns false if that has not arrived. */
 bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment, gs_segment_t *slice);
 
+#if GS_LANES > 1
+/* Return that message's bytes, and set *len to their number. */
+const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len);
+
+/* Return the coordinates of all its values, if its sender lent it together with them; otherwise NULL. */
+const uint32_t *gs_fifo_lent_list(const gs_node_t *node, uint32_t number);
+#endif
+
 /* Let waiting message `from` take the place of an earlier one, or its own. */
 void gs_fifo_move(gs_node_t *node, uint32_t to, uint32_t from);
 

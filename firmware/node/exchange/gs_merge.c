@@ -1,8 +1,8 @@
 /* Merging the messages that wait (SPEC.md 6.9 to 6.13). */
 #include "../base/gs_inline.h"
+#include "../gs_lender.h"
 #include "../methods/gs_policy.h"
 #include "../methods/gs_robust.h"
-#include "../nn/simd/gs_lanes.h"
 #include "../rules/gs_own_rules.h"
 #include "gs_fifo.h"
 #include "gs_sparse_mean.h"
@@ -86,14 +86,12 @@ static void add_message(gs_node_t *node, gs_reader_t *reader, float weight, floa
     }
 }
 
-/* Move the weights to node->start, with momentum beyond it (SPEC.md 6.12); where that is not finite, they stay. */
-static void settle(gs_node_t *node)
+/* Move some weights to `merged`, with momentum beyond it (SPEC.md 6.12); where that is not finite, they stay. */
+GS_INLINE void settle_some(gs_node_t *node, const float *merged, uint32_t first, uint32_t parameters)
 {
-    const float *merged = node->start;
-    const uint32_t parameters = node->config.model.parameters;
     const float momentum = node->config.merge_momentum;
-    float *restrict w = node->w;
-    float *restrict v = node->velocity;
+    float *restrict w = node->w + first;
+    float *restrict v = first && node->velocity ? node->velocity + first : node->velocity;
     if (!v) {
         for (uint32_t c = 0; c < parameters; ++c) {
             w[c] = gs_is_finite(merged[c]) ? merged[c] : w[c];
@@ -108,6 +106,19 @@ static void settle(gs_node_t *node)
         v[c] = sound ? velocity : 0.0f;
         w[c] = sound ? moved : target;
     }
+}
+
+#if GS_LANES > 1
+void gs_merge_settle(gs_node_t *node, const float *merged, uint32_t first, uint32_t count)
+{
+    settle_some(node, merged, first, count);
+}
+#endif
+
+/* Move all weights to node->start. */
+static void settle(gs_node_t *node)
+{
+    settle_some(node, node->start, 0, node->config.model.parameters);
 }
 
 /* Approach the neighbours' copies by what they moved (SPEC.md 6.13). */
@@ -171,64 +182,8 @@ static bool counts_in(const gs_node_t *node, const band_t *band, uint32_t number
     return true;
 }
 
-#if GS_LANES > 1
-#define MESSAGES_MAX 16u
-#define VECTORS 4u
-
-/* Merge a few messages of floats in one pass, with the sums in registers; returns false if that is not possible. */
-static bool merge_floats(const gs_node_t *node, const band_t *band, float own)
-{
-    const uint32_t step = VECTORS * GS_LANES;
-    const uint8_t *values[MESSAGES_MAX];
-    float weights[MESSAGES_MAX];
-    float denominator = own;
-    uint32_t messages = 0;
-    if (node->config.bits != 32 || node->state->fifo_count > MESSAGES_MAX || band->count < step) {
-        return false;
-    }
-    for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
-        gs_segment_t segment;
-        if (counts_in(node, band, i, &segment)) {
-            values[messages] = segment.values;
-            weights[messages++] = node->fifo_weights[i];
-            denominator = denominator + node->fifo_weights[i];
-        }
-    }
-    denominator = messages ? denominator : gs_float_of(GS_CANONICAL_NAN);
-    const float *w = node->w + band->first;
-    float *merged = node->start + band->first;
-    for (uint32_t next = 0; next < band->count; next += step) {
-        const size_t c = gs_min_u32(next, band->count - step); /* The last step repeats a part of the one before. */
-        gs_lanes_t sum[VECTORS];
-        GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
-        {
-            sum[v] = own * gs_lanes_load(w + c + v * GS_LANES);
-        }
-        for (uint32_t i = 0; i < messages; ++i) {
-            GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
-            {
-                gs_lanes_t lanes;
-                memcpy(&lanes, values[i] + (c + v * GS_LANES) * sizeof(float), sizeof lanes);
-                sum[v] = sum[v] + weights[i] * lanes;
-            }
-        }
-        GS_UNROLL for (size_t v = 0; v < VECTORS; ++v)
-        {
-            const gs_lanes_t mean = sum[v] / denominator;
-            gs_lanes_put(merged + c + v * GS_LANES, &mean, GS_LANES);
-        }
-    }
-    return true;
-}
-#endif
-
 static void merge_band(gs_node_t *node, const band_t *band, float own)
 {
-#if GS_LANES > 1
-    if (merge_floats(node, band, own)) {
-        return;
-    }
-#endif
     for (uint32_t from = 0; from < band->count; from += STRETCH) {
         const uint32_t count = gs_min_u32(STRETCH, band->count - from);
         const float *restrict w = node->w + band->first + from;
@@ -271,6 +226,10 @@ static void average(gs_node_t *node, float others)
     float *numerator = node->start;
     if ((GS_LANES > 1 || node->lean) && node->facts.coding == GS_CODING_RANGE && node->facts.parts == 1 &&
         !gs_slice_has_statistics(config)) {
+        if (gs_node_is_lender(node)) {
+            gs_lender_of(node)->defer_mean(gs_lender_of(node), own);
+            return;
+        }
         (GS_LANES > 1 ? gs_merge_whole : node->lean->merge_whole)(node, own);
         return;
     }
@@ -317,7 +276,9 @@ static void merge_waiting(gs_node_t *node)
     } else {
         average(node, others);
     }
-    settle(node);
+    if (!(gs_node_is_lender(node) && gs_lender_of(node)->is_deferred)) {
+        settle(node);
+    }
     node->counters[GS_METRIC_MESSAGES_MERGED] += state->fifo_count;
     state->fifo_head = 0;
     state->fifo_count = 0;

@@ -6,6 +6,13 @@
 #include "../gs_node_internal.h"
 #include "../methods/gs_liar.h"
 
+/* Whether a node sends ranges of its weights as they are, and remembers nothing of them. With vectors, such a range is
+   encoded in one piece, straight from the weights. */
+static inline bool gs_outgoing_is_plain(const gs_node_t *node)
+{
+    return GS_LANES > 1 && node->facts.coding == GS_CODING_RANGE && !node->residual && !node->reference && !node->lies;
+}
+
 /* What an honest node quantizes and sends of the coordinates of a run. */
 GS_INLINE void gs_outgoing_honest(const gs_node_t *node, const gs_run_t *run, const bool adjacent,
                                   float *restrict plain)

@@ -1,5 +1,7 @@
 #include "gs_pull.h"
 
+#include "../gs_lender.h"
+
 static size_t bits_bytes(const gs_config_t *config, uint32_t parts)
 {
     return ((size_t)config->peers_max * parts + 7) / 8;
@@ -47,6 +49,7 @@ void gs_pull_send(gs_node_t *node)
     const uint8_t *wanted = wanted_of(node);
     for (uint32_t peer = 0; peer < node->state->peers; ++peer) {
         uint16_t count = 0;
+        gs_lender_begin_message(node, (gs_lender_contents_t){0});
         for (uint32_t part = 0; part < parts; ++part) {
             if (get_bit(wanted, bit_of(node, peer, part))) {
                 gs_store_u16(node->message + 2 + 2 * (size_t)count++, (uint16_t)part);

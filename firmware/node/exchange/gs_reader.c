@@ -1,5 +1,7 @@
 #include "gs_reader.h"
 
+#include "../nn/simd/gs_lanes.h"
+
 /* Move on to the next slice that has arrived; returns false if there is none. */
 static bool next_slice(const gs_node_t *node, gs_reader_t *reader)
 {
@@ -77,6 +79,37 @@ const float *gs_reader_run(const gs_node_t *node, gs_reader_t *reader, gs_run_t 
 
 /* --- the norm --------------------------------------------------------------------------------------------------- */
 
+#define SQUARE_SUMS 4u
+
+/* Add up the squares of floats at any address, in no particular order. */
+static float sum_squares(const uint8_t *floats, uint32_t count)
+{
+    float sum = 0.0f;
+#if GS_LANES > 1
+    gs_lanes_t sums[SQUARE_SUMS] = {{0}};
+    gs_lanes_t lanes;
+    for (; count >= SQUARE_SUMS * GS_LANES; count -= SQUARE_SUMS * GS_LANES) {
+        GS_UNROLL for (uint32_t v = 0; v < SQUARE_SUMS; ++v, floats += sizeof lanes)
+        {
+            memcpy(&lanes, floats, sizeof lanes);
+            sums[v] = sums[v] + lanes * lanes;
+        }
+    }
+    gs_lanes_t all = (sums[0] + sums[1]) + (sums[2] + sums[3]);
+    for (; count >= GS_LANES; count -= GS_LANES, floats += sizeof lanes) {
+        memcpy(&lanes, floats, sizeof lanes);
+        all = all + lanes * lanes;
+    }
+    for (uint32_t lane = 0; lane < GS_LANES; ++lane) {
+        sum = sum + all[lane];
+    }
+#endif
+    for (; count > 0; --count, floats += sizeof(float)) {
+        sum = sum + gs_load_f32(floats) * gs_load_f32(floats);
+    }
+    return sum;
+}
+
 /* Estimate the sum of the squares of `count` values quickly, or from above. Infinity where neither is possible. */
 static float estimate_squares(const gs_config_t *config, const gs_segment_t *segment, uint32_t count)
 {
@@ -88,21 +121,17 @@ static float estimate_squares(const gs_config_t *config, const gs_segment_t *seg
     if (GS_LANES == 1) {
         return gs_float_of(0x7f800000u);
     }
-    float sums[GS_RUN] = {0};
-    float buffer[GS_RUN];
+    if (bits == 32) {
+        return sum_squares(segment->values, count);
+    }
+    float sum = 0.0f;
     for (uint32_t from = 0; from < count; from += GS_RUN) {
+        float buffer[GS_RUN];
         const uint32_t some = gs_min_u32(GS_RUN, count - from);
-        const float *values = gs_segment_floats(segment, from, buffer, some, bits);
-        for (uint32_t i = 0; i < some; ++i) {
-            sums[i] = sums[i] + values[i] * values[i];
-        }
+        gs_quant_load(segment->values, from, buffer, some, segment->scale, bits);
+        sum = sum + sum_squares((const uint8_t *)buffer, some);
     }
-    for (uint32_t half = GS_RUN / 2; half > 0; half /= 2) {
-        for (uint32_t i = 0; i < half; ++i) {
-            sums[i] = sums[i] + sums[half + i];
-        }
-    }
-    return sums[0];
+    return sum;
 }
 
 /* Whether the norm is within the bound, however its sum is rounded. Serial sums of up to 2^22 squares end less than a third

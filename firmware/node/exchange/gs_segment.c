@@ -1,6 +1,7 @@
 #include "gs_segment.h"
 
 #include "../base/gs_crc.h"
+#include "../gs_lender.h"
 #include "gs_outgoing.h"
 #include "gs_slice.h"
 
@@ -10,6 +11,13 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
                          uint32_t listed, float weight)
 {
     const gs_config_t *config = &node->config;
+    const bool is_plain = gs_outgoing_is_plain(node);
+    const gs_range_t whole = is_plain ? gs_segment_range(node, part) : (gs_range_t){0};
+    gs_lender_begin_message(node,
+                            (gs_lender_contents_t){.list = list,
+                                                   .listed = list && config->unit == GS_UNIT_PARAMETER ? listed : 0,
+                                                   .floats = node->w + whole.first,
+                                                   .float_count = config->bits == 32 ? whole.end - whole.first : 0});
     if (gs_config_has_slices(config)) {
         return gs_slice_encode(node, part, list, listed, weight);
     }
@@ -24,7 +32,10 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     gs_quant_range_t range = {0};
     gs_run_t run;
     float plain[GS_RUN];
-    for (gs_walk_t walk = *coordinates; gs_walk_run(&walk, &run);) {
+    if (is_plain) {
+        gs_quant_see(&range, node->w + whole.first, whole.end - whole.first, config->bits);
+    }
+    for (gs_walk_t walk = *coordinates; !is_plain && gs_walk_run(&walk, &run);) {
         gs_outgoing_values(node, &run, plain);
         gs_quant_see(&range, plain, run.count, config->bits);
     }
@@ -34,9 +45,14 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     const float scale = gs_quant_scale(&range, config->bits);
     const size_t values_bytes = gs_quant_bytes(range.count, config->bits);
     uint8_t *values = out + GS_SEGMENT_HEADER_BYTES + index_bytes;
-    memset(values, 0, values_bytes);
+    if (GS_LANES == 1 || config->bits < 8) { /* Wider fields overwrite whole bytes. */
+        memset(values, 0, values_bytes);
+    }
+    if (is_plain) {
+        gs_quant_store(values, 0, node->w + whole.first, range.count, scale, config->bits);
+    }
     uint32_t done = 0;
-    for (gs_walk_t walk = *coordinates; gs_walk_run(&walk, &run); done += run.count) {
+    for (gs_walk_t walk = *coordinates; !is_plain && gs_walk_run(&walk, &run); done += run.count) {
         gs_outgoing_values(node, &run, plain);
         gs_quant_store(values, done, plain, run.count, scale, config->bits);
         if (node->residual || node->reference) {

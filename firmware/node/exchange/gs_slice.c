@@ -239,6 +239,21 @@ static void store_values(gs_node_t *node, cutter_t *cutter, gs_walk_t *walk, uin
     }
 }
 
+GS_INLINE void write_header(const gs_config_t *config, const gs_segment_t *slice, float scale,
+                            const contents_t *contents, uint8_t *out)
+{
+    out[0] = GS_CODING_SLICE;
+    out[1] = (uint8_t)config->bits;
+    gs_store_u16(out + 2, slice->part);
+    gs_store_f32(out + 4, slice->weight);
+    gs_store_f32(out + 8, scale);
+    store_u24(out + FIRST_AT, slice->first);
+    store_u24(out + FIELDS_AT, contents->value_bits / config->bits | (uint32_t)slice->low_bits << FIELDS_BITS);
+    if (config->unit != GS_UNIT_PARAMETER) {
+        store_u24(out + SKIP_AT, slice->skip);
+    }
+}
+
 /* Write the next slice, padded unless it is the last. Returns its bytes, or 0 if the part is empty. */
 static size_t write_slice(gs_node_t *node, cutter_t *cutter, uint8_t *out)
 {
@@ -255,19 +270,35 @@ static size_t write_slice(gs_node_t *node, cutter_t *cutter, uint8_t *out)
     const size_t len = cutter->is_done ? header_bytes + (contents.bits + 7) / 8 : gs_slice_room(config);
     const float scale = gs_quant_scale(&contents.range, config->bits);
     memset(out, 0, len);
-    out[0] = GS_CODING_SLICE;
-    out[1] = (uint8_t)config->bits;
-    gs_store_u16(out + 2, slice.part);
-    gs_store_f32(out + 4, slice.weight);
-    gs_store_f32(out + 8, scale);
-    store_u24(out + FIRST_AT, slice.first);
-    store_u24(out + FIELDS_AT, contents.value_bits / config->bits | (uint32_t)slice.low_bits << FIELDS_BITS);
-    if (config->unit != GS_UNIT_PARAMETER) {
-        store_u24(out + SKIP_AT, slice.skip);
-    }
+    write_header(config, &slice, scale, &contents, out);
     store_values(node, cutter, &walk, contents.values, scale, out + header_bytes);
     if (list) {
         gs_index_put_gaps(list, contents.units, slice.low_bits, out + header_bytes, contents.value_bits);
+    }
+    return len;
+}
+
+/* Write all slices of a plain range (gs_outgoing_is_plain) whose fields are whole bytes, and return their length. */
+static size_t write_plain_slices(gs_node_t *node, gs_segment_t slice)
+{
+    const gs_config_t *config = &node->config;
+    const uint32_t bits = config->bits;
+    const uint32_t header_bytes = slice_header_bytes(config);
+    const uint32_t room = gs_slice_room(config);
+    const uint32_t full = slice_capacity_bits(config) / bits;
+    const uint32_t end = gs_segment_range(node, slice.part).end;
+    size_t len = 0;
+    for (size_t at = 0; slice.first < end; at += room, slice.first += full) {
+        const uint32_t count = gs_min_u32(full, end - slice.first);
+        contents_t contents = {.value_bits = count * bits};
+        gs_quant_see(&contents.range, node->w + slice.first, count, bits);
+        const float scale = gs_quant_scale(&contents.range, bits);
+        if (at > 0) { /* Pad the previous slice. */
+            memset(node->message + len, 0, at - len);
+        }
+        write_header(config, &slice, scale, &contents, node->message + at);
+        gs_quant_store(node->message + at + header_bytes, 0, node->w + slice.first, count, scale, bits);
+        len = at + header_bytes + count * bits / 8;
     }
     return len;
 }
@@ -284,6 +315,9 @@ size_t gs_slice_encode(gs_node_t *node, uint32_t part, const uint32_t *list, uin
         cutter.next.low_bits = (uint8_t)gs_index_low_bits(list, listed);
     } else {
         return 0;
+    }
+    if (gs_outgoing_is_plain(node) && node->config.bits >= 8 && !gs_slice_has_statistics(&node->config)) {
+        return write_plain_slices(node, cutter.next);
     }
     size_t len = 0;
     while (!cutter.is_done) {

@@ -2,7 +2,15 @@
 
 #include <string.h>
 
+#include "../base/gs_lane_count.h"
 #include "../base/gs_math.h"
+
+/* The number of a field. Loops become vectors only if it is as wide as an address, so that it cannot wrap around. */
+#if GS_LANES > 1
+typedef size_t field_number_t;
+#else
+typedef uint32_t field_number_t;
+#endif
 
 static float greatest(uint32_t bits)
 {
@@ -16,6 +24,14 @@ void gs_quant_see(gs_quant_range_t *range, const float *values, uint32_t count, 
         for (uint32_t i = 0; i < count; ++i) {
             range->sum = range->sum + gs_absf(values[i]);
         }
+    } else if (GS_LANES > 1 && bits < 16) { /* Compilers turn only a plain maximum into vectors. */
+        int32_t max = (int32_t)range->max;
+        for (size_t i = 0; i < count; ++i) {
+            const int32_t size = (int32_t)(gs_bits_of(values[i]) & 0x7fffffffu);
+            const int32_t counted = size & -(size <= 0x7f800000);
+            max = counted > max ? counted : max;
+        }
+        range->max = (uint32_t)max;
     } else if (bits < 16) {
         uint32_t max = range->max;
         for (uint32_t i = 0; i < count; ++i) {
@@ -57,7 +73,7 @@ void gs_quant_store(uint8_t *packed, uint32_t from, const float *values, uint32_
     }
     const float limit = greatest(bits);
     if (bits == 8) {
-        for (uint32_t i = 0; i < count; ++i) {
+        for (field_number_t i = 0; i < count; ++i) {
             packed[from + i] = (uint8_t)field_of(values[i], scale, limit);
         }
         return;
@@ -91,8 +107,12 @@ void gs_quant_load(const uint8_t *packed, uint32_t from, float *values, uint32_t
     if (bits == 32) {
         memcpy(values, packed + 4 * (size_t)from, 4 * (size_t)count);
     } else if (bits == 8) {
-        for (uint32_t i = 0; i < count; ++i) {
+        for (field_number_t i = 0; i < count; ++i) {
             values[i] = (float)(int8_t)packed[from + i] * scale;
+        }
+    } else if (GS_LANES > 1 && bits == 16) {
+        for (field_number_t i = 0; i < count; ++i) {
+            values[i] = gs_float_of((uint32_t)gs_load_u16(packed + 2 * (from + i)) << 16);
         }
     } else {
         for (uint32_t i = 0; i < count; ++i) {

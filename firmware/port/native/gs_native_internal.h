@@ -13,15 +13,52 @@
 
 /* Messages of data that a node sent, and their payloads; one that follows itself, to somebody else, is kept once. */
 typedef struct {
-    gs_native_buffer_t messages; /* of gs_native_message_t */
+    gs_native_buffer_t messages; /* of gs_native_sent_t */
     gs_native_buffer_t payloads;
+    bool is_small; /* The message that is being written is known to satisfy gs_lend_is_small. */
 } gs_native_outbox_t;
 
 typedef struct {
     gs_frame_t first; /* of the frames that it would be; payload and len are those of all */
     size_t at;        /* of the payload */
     bool is_small;    /* gs_lend_is_small of a SEGMENT: once for all who get it */
-} gs_native_message_t;
+} gs_native_sent_t;
+
+static inline const gs_native_sent_t *gs_native_list_sent(const gs_native_outbox_t *outbox)
+{
+    return (const gs_native_sent_t *)(const void *)outbox->messages.bytes;
+}
+
+static inline size_t gs_native_count_sent(const gs_native_outbox_t *outbox)
+{
+    return outbox->messages.len / sizeof(gs_native_sent_t);
+}
+
+#define GS_NATIVE_GROUP_MAX 64u
+#define GS_NATIVE_ARENA_SLACK 256u /* The bytes behind an arena that may be read. */
+
+/* The nodes of one thread that wait for gs_native_merge_group. The buffers belong to gs_native_mean.c. */
+typedef struct {
+    uint32_t nodes;
+    uint32_t messages; /* that the last of them merges */
+    gs_native_buffer_t means;
+    gs_native_buffer_t terms;
+    gs_native_buffer_t sources;
+    gs_native_buffer_t rows;
+} gs_native_group_t;
+
+typedef struct {
+    uint32_t end;   /* among the weights */
+    uint32_t shift; /* See gs_native_checksum.c. */
+} gs_native_tensor_t;
+
+/* How far the CRCs of a node's weights have come. Zeros at first. */
+typedef struct {
+    uint32_t done; /* weights */
+    uint32_t tensor;
+    uint32_t of_tensor;
+    uint32_t of_all; /* the tensors that are complete */
+} gs_native_checksum_t;
 
 struct gs_native {
     union {
@@ -30,11 +67,14 @@ struct gs_native {
     };
     void *arena;
     size_t bench_bytes;
+    gs_native_group_t *group; /* that of the bench */
     const uint8_t **lent;
     gs_native_buffer_t sent; /* frames, each after its length */
     gs_native_outbox_t outbox;
     gs_native_outbox_t put_aside;
     gs_native_buffer_t slots[2]; /* until WELCOME */
+    uint32_t tensor_count;
+    gs_native_tensor_t tensors[2 * GS_LAYERS_ROOM];
 };
 
 /* Round a size up to a multiple of the cache line. */
@@ -74,6 +114,31 @@ static inline uint8_t *gs_native_extend_or_die(gs_native_buffer_t *buffer, size_
     return end;
 }
 
+/* Return one frame of a message, which is given as for the port's `send_message`. */
+static inline gs_frame_t gs_native_frame_of(const gs_node_t *sender, const gs_frame_t *message, uint32_t fragment)
+{
+    const uint32_t room = gs_wire_room(sender->config.mtu, sender->config.auth);
+    gs_frame_t frame = *message;
+    frame.seq += fragment;
+    frame.fragment = (uint16_t)fragment;
+    frame.payload += (size_t)fragment * room;
+    frame.len = gs_min_u32(room, message->len - fragment * room);
+    return frame;
+}
+
+/* The callbacks of gs_lender_t. */
+void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *contents);
+void gs_native_defer_mean(gs_lender_t *lender, float own);
+
+/* Compute the deferred means of a group that has any, which empties it. */
+void gs_native_merge_group(gs_native_group_t *group);
+
+/* Fill `tensors` of a node that has been initialized. */
+void gs_native_list_tensors(gs_native_t *native);
+
+/* Continue the CRCs with the first `ready` weights. Once that is all of them, the node's next report takes the result. */
+void gs_native_add_to_checksums(gs_native_t *native, gs_native_checksum_t *state, uint32_t ready);
+
 /* Keep a frame of control; `ctx` is the node. */
 void gs_native_on_send(void *ctx, const uint8_t *frame, size_t len);
 
@@ -89,21 +154,31 @@ void gs_native_end_start(gs_native_t *native);
 /* Put aside what a node sent; what comes next is written over what was put aside before. */
 void gs_native_put_aside(gs_native_t *native);
 
-/* Hand frames of the mail over in this order, all to one node. */
-void gs_native_deliver(const gs_native_work_t *work, const int64_t *order, size_t count);
+/* Hand a node its mail. */
+void gs_native_deliver(const gs_native_work_t *work, gs_node_t *node);
 
-/* Work until nothing is left to do. */
+/* Work until nothing is left to do, or until the node has joined its bench's group; returns whether it has. */
+static inline bool gs_native_work_until_mean(gs_native_t *native)
+{
+    while (gs_node_step(&native->node) && !native->lender.is_deferred) {
+    }
+    return native->lender.is_deferred;
+}
+
+/* Work until nothing is left to do. The group must be empty. */
 static inline void gs_native_work_off(gs_node_t *node)
 {
-    while (gs_node_step(node)) {
+    gs_native_t *native = node->port.ctx;
+    while (gs_native_work_until_mean(native)) {
+        gs_native_merge_group(native->group);
     }
 }
 
 /* Decide which of a new node's parts are on a bench, each at a cache line. Returns the bytes that remain for its arena. */
 size_t gs_native_plan_bench(gs_native_t *native, const gs_arena_part_t parts[PARTS], const gs_rules_t *rules);
 
-/* Let a bench hold at least `bytes`, which may discard its contents. Returns false if memory is short. */
-bool gs_native_fit_bench(gs_native_buffer_t *bench, size_t bytes);
+/* Let a bench have room for a node's parts, and return where they begin; NULL if memory is short. */
+uint8_t *gs_native_fit_bench(gs_native_buffer_t *bench, const gs_native_t *native);
 
 /* Let a node work on a bench, which grows if necessary. Call this before the node takes any frame or step. */
 void gs_native_use_bench(gs_native_t *native, gs_native_buffer_t *bench);

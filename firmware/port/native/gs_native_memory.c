@@ -42,32 +42,64 @@ size_t gs_native_plan_bench(gs_native_t *native, const gs_arena_part_t parts[PAR
     return arena_bytes;
 }
 
-bool gs_native_fit_bench(gs_native_buffer_t *bench, size_t bytes)
+/* A bench begins with this. The parts of a node follow. */
+typedef struct {
+    size_t capacity;
+    gs_native_group_t group;
+} bench_head_t;
+
+static bench_head_t *head_of(uint8_t *bench)
 {
+    return (bench_head_t *)(void *)bench;
+}
+
+uint8_t *gs_native_fit_bench(gs_native_buffer_t *bench, const gs_native_t *native)
+{
+    const size_t head_bytes = gs_native_whole_lines(sizeof(bench_head_t));
+    size_t bytes = head_bytes + native->bench_bytes;
     if (bench->capacity < bytes) {
-        gs_native_free_bench(bench);
-        bench->bytes = new_huge(&bytes);
-        bench->capacity = bench->bytes ? bytes : 0;
+        uint8_t *larger = new_huge(&bytes);
+        if (!larger) {
+            return NULL;
+        }
+        *head_of(larger) = bench->bytes ? *head_of(bench->bytes) : (bench_head_t){0};
+        head_of(larger)->capacity = bytes;
+        gs_aligned_free(bench->bytes);
+        *bench = (gs_native_buffer_t){.bytes = larger, .capacity = bytes};
     }
-    return bench->bytes != NULL;
+    return bench->bytes + head_bytes;
 }
 
 void gs_native_use_bench(gs_native_t *native, gs_native_buffer_t *bench)
 {
-    if (!gs_native_fit_bench(bench, native->bench_bytes)) {
+    uint8_t *parts = gs_native_fit_bench(bench, native);
+    if (!parts) {
         abort(); /* See gs_native_extend_or_die. */
     }
-    gs_lender_use_bench(&native->lender, bench->bytes);
+    gs_lender_use_bench(&native->lender, parts);
+    native->group = &head_of(bench->bytes)->group;
+}
+
+static void free_bench(uint8_t *bench)
+{
+    if (bench) {
+        const gs_native_group_t *group = &head_of(bench)->group;
+        gs_aligned_free(group->means.bytes);
+        gs_aligned_free(group->terms.bytes);
+        gs_aligned_free(group->sources.bytes);
+        gs_aligned_free(group->rows.bytes);
+        gs_aligned_free(bench);
+    }
 }
 
 void gs_native_free_bench(gs_native_buffer_t *bench)
 {
-    gs_aligned_free(bench->bytes);
+    free_bench(bench->bytes);
     *bench = (gs_native_buffer_t){0};
 }
 
 /* Benches that no thread is using. An allocator would give a large one back to the operating system, and mapping its pages
-   again in every round takes as long as training in them. A spare bench begins with its own capacity. */
+   again in every round takes as long as training in them. */
 #define SPARE_BENCHES 64u
 static uint8_t *spare_benches[SPARE_BENCHES];
 
@@ -83,27 +115,22 @@ gs_native_buffer_t gs_native_borrow_bench(void)
     for (size_t i = 0; !bench.bytes && i < SPARE_BENCHES; ++i) {
         bench.bytes = take_spare(i);
     }
-    if (bench.bytes) {
-        memcpy(&bench.capacity, bench.bytes, sizeof bench.capacity);
-    }
+    bench.capacity = bench.bytes ? head_of(bench.bytes)->capacity : 0;
     return bench;
 }
 
 void gs_native_return_bench(const gs_native_buffer_t *bench)
 {
     uint8_t *left = bench->bytes;
-    if (left) {
-        memcpy(left, &bench->capacity, sizeof bench->capacity);
-    }
     for (size_t i = 0; left && i < SPARE_BENCHES; ++i) {
         left = __atomic_exchange_n(&spare_benches[i], left, __ATOMIC_ACQ_REL);
     }
-    gs_aligned_free(left);
+    free_bench(left);
 }
 
 void gs_native_free_spare_benches(void)
 {
     for (size_t i = 0; i < SPARE_BENCHES; ++i) {
-        gs_aligned_free(take_spare(i));
+        free_bench(take_spare(i));
     }
 }

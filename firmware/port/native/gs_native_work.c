@@ -6,6 +6,8 @@
 #include "gs_native_internal.h"
 
 #define LOOKS 256u /* for work, between looks at the clock */
+/* A node with fewer messages shares too few of them with other nodes, so it merges alone and stays in the cache. */
+#define GROUP_FROM_MESSAGES 8u
 
 /* Hand a node a control message. */
 static gs_err_t control(gs_node_t *node, uint8_t type, uint32_t round, uint32_t seq, const uint8_t *payload,
@@ -22,7 +24,7 @@ static gs_err_t control(gs_node_t *node, uint8_t type, uint32_t round, uint32_t 
     return gs_node_on_message(node, &message);
 }
 
-/* Tell a node its peers, if there is news, and ask it; returns whether it has done what it was asked for. */
+/* Tell a node its peers, if there is news, and ask it; returns false if it refuses its peers. */
 static bool ask(const gs_native_work_t *work, size_t i)
 {
     gs_native_t *native = work->nodes[work->asked[i]];
@@ -39,9 +41,16 @@ static bool ask(const gs_native_work_t *work, size_t i)
         }
     }
     (void)control(node, work->type, work->round, seq, NULL, 0);
-    gs_native_work_off(node);
-    return node->round == work->round &&
-           (work->type == GS_MESSAGE_COMMIT ? gs_round_is_committed(node) : node->sharing_done);
+    return true;
+}
+
+/* Record whether a node has done what it was asked for. */
+static void note_done(gs_native_work_t *work, size_t i)
+{
+    const gs_node_t *node = &work->nodes[work->asked[i]]->node;
+    const bool is_done = node->round == work->round &&
+                         (work->type == GS_MESSAGE_COMMIT ? gs_round_is_committed(node) : node->sharing_done);
+    __atomic_store_n(&work->done[i], is_done, __ATOMIC_RELEASE);
 }
 
 size_t gs_native_take(gs_native_t *native, const uint8_t *frame, size_t len, gs_native_buffer_t *bench, bool trusting)
@@ -65,40 +74,73 @@ static bool is_long(const struct timespec *since)
     return ns < 0 || ns > 1000000; /* clocks may be set back */
 }
 
-static bool serve(gs_native_work_t *work, size_t most, gs_native_buffer_t *bench)
+/* The size of groups that gives all threads the same number of nodes. */
+static size_t group_size(const gs_native_work_t *work)
 {
-    struct timespec since;
-    timespec_get(&since, TIME_UTC);
-    for (bool more = true; more; more = --most > 0 && !is_long(&since)) {
-        const size_t i = __atomic_fetch_add(&work->begun, 1, __ATOMIC_RELAXED);
-        if (i >= work->count) {
-            return false;
-        }
-        gs_native_use_bench(work->nodes[work->asked[i]], bench);
-        if (work->mail) {
-            const int64_t *cuts = work->mail->cuts + work->asked[i];
-            gs_native_deliver(work, work->mail->by_node + cuts[0], (size_t)(cuts[1] - cuts[0]));
-        }
-        const bool is_done = ask(work, i);
-        __atomic_store_n(&work->done[i], is_done, __ATOMIC_RELEASE);
-    }
-    return true;
+    const size_t share = (work->count + work->threads - 1) / work->threads;
+    const size_t groups = (share + GS_NATIVE_GROUP_MAX - 1) / GS_NATIVE_GROUP_MAX;
+    return (share + groups - 1) / groups;
 }
 
-bool gs_native_serve(gs_native_work_t *work, size_t most)
+/* Serve the next node or, if it merges many whole models, a group of nodes. Returns false if none was left. */
+static bool serve_some(gs_native_work_t *work, gs_native_buffer_t *bench)
+{
+    size_t waiting[GS_NATIVE_GROUP_MAX];
+    size_t count = 0;
+    size_t served = 0;
+    gs_native_t *native = NULL;
+    do {
+        const size_t i = __atomic_fetch_add(&work->begun, 1, __ATOMIC_RELAXED);
+        if (i >= work->count) {
+            break;
+        }
+        native = work->nodes[work->asked[i]];
+        ++served;
+        gs_native_use_bench(native, bench);
+        if (work->mail) {
+            gs_native_deliver(work, &native->node);
+        }
+        if (!ask(work, i)) {
+            continue;
+        }
+        if (gs_native_work_until_mean(native)) {
+            waiting[count++] = i;
+        } else {
+            note_done(work, i);
+        }
+    } while (count > 0 && native->group->messages >= GROUP_FROM_MESSAGES && served < group_size(work));
+    if (count > 0) {
+        gs_native_merge_group(native->group);
+    }
+    for (size_t k = 0; k < count; ++k) {
+        native = work->nodes[work->asked[waiting[k]]];
+        gs_native_use_bench(native, bench);
+        gs_native_work_off(&native->node);
+        note_done(work, waiting[k]);
+    }
+    return served > 0;
+}
+
+bool gs_native_serve(gs_native_work_t *work)
 {
     gs_native_buffer_t bench = gs_native_borrow_bench();
-    const bool more = serve(work, most, &bench);
+    struct timespec since;
+    bool more;
+    timespec_get(&since, TIME_UTC);
+    do {
+        more = serve_some(work, &bench);
+    } while (more && !is_long(&since));
     gs_native_return_bench(&bench);
     return more;
 }
 
-size_t gs_native_done(const gs_native_work_t *work, size_t from)
+size_t gs_native_done(const gs_native_work_t *work)
 {
-    while (from < work->count && __atomic_load_n(&work->done[from], __ATOMIC_ACQUIRE)) {
-        ++from;
+    size_t i = 0;
+    while (i < work->count && __atomic_load_n(&work->done[i], __ATOMIC_ACQUIRE)) {
+        ++i;
     }
-    return from;
+    return i;
 }
 
 size_t gs_native_call(gs_native_desk_t *desk, size_t wanted)
@@ -132,7 +174,7 @@ void gs_native_help(gs_native_desk_t *desk)
         /* Who withdraws the work first takes it away and then looks for readers; who reads it says so first. */
         __atomic_fetch_add(&desk->readers, 1, __ATOMIC_SEQ_CST);
         gs_native_work_t *work = __atomic_load_n(&desk->work, __ATOMIC_SEQ_CST);
-        while (work && gs_native_serve(work, SIZE_MAX)) {
+        while (work && gs_native_serve(work)) {
             work = __atomic_load_n(&desk->work, __ATOMIC_SEQ_CST); /* NULL after an interrupt */
         }
         __atomic_fetch_sub(&desk->readers, 1, __ATOMIC_SEQ_CST);

@@ -1,0 +1,87 @@
+/* The messages that a node sends in lockstep. It encodes them straight into its outbox, from where receivers borrow them. */
+#include "gs_native_internal.h"
+#include "gs_reader.h"
+
+/* Point node->message at free room behind the outbox's payloads, and copy the list ahead of it. */
+static void make_room(gs_native_t *native, const uint32_t *list, uint32_t listed)
+{
+    gs_native_buffer_t *payloads = &native->outbox.payloads;
+    const size_t used = payloads->len;
+    const size_t list_at = gs_native_whole_lines(used);
+    const size_t list_bytes = listed * sizeof *list;
+    /* The values of a SEGMENT without slices begin a cache line. */
+    const size_t at = gs_native_whole_lines(list_at + list_bytes + sizeof(gs_loan_t) + GS_SEGMENT_HEADER_BYTES) -
+                      GS_SEGMENT_HEADER_BYTES;
+    (void)gs_native_extend_or_die(payloads, at + native->node.message_bytes - used);
+    payloads->len = used; /* The room is taken only if the message is sent. */
+    if (listed) {
+        memcpy(payloads->bytes + list_at, list, list_bytes);
+    }
+    native->node.message = payloads->bytes + at;
+    const gs_loan_t loan = {.list_back = listed ? (uint32_t)(at - list_at) : 0};
+    memcpy(native->node.message - sizeof loan, &loan, sizeof loan);
+}
+
+void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *contents)
+{
+    gs_native_t *native = lender->node.port.ctx;
+    if (lender->node.port.send_message == gs_native_on_send_message) {
+        /* The floats are in the cache now, and in one piece, unlike their slices afterwards. */
+        const gs_segment_t floats = {.values = (const uint8_t *)contents->floats};
+        native->outbox.is_small =
+            contents->float_count > 0 && gs_reader_is_small(&lender->node.config, &floats, contents->float_count);
+        make_room(native, contents->list, contents->listed);
+    }
+}
+
+/* Keep the message in node->message for the next turn. If it repeats the last one, they share their payload. */
+static void put_out(gs_native_t *native, const gs_frame_t *first)
+{
+    gs_node_t *node = &native->node;
+    gs_native_outbox_t *outbox = &native->outbox;
+    const size_t count = gs_native_count_sent(outbox);
+    const gs_native_sent_t *last = count ? gs_native_list_sent(outbox) + count - 1 : NULL;
+    uint8_t *last_payload = last && last->first.len == first->len ? outbox->payloads.bytes + last->at : NULL;
+    gs_native_sent_t message = {.first = *first};
+    if (last_payload && (last_payload == first->payload || !memcmp(last_payload, first->payload, first->len))) {
+        message.at = last->at;
+        message.is_small = last->is_small;
+        node->message = GS_LANES > 1 ? last_payload : node->message; /* Further copies need no comparison. */
+    } else {
+        uint8_t *const encoded = node->message;
+        if (GS_LANES == 1) { /* The core is then the chip's, which does not ask for room. */
+            make_room(native, NULL, 0);
+            memcpy(node->message, encoded, first->len);
+        }
+        message.at = (size_t)(node->message - outbox->payloads.bytes);
+        message.is_small =
+            outbox->is_small || (first->type == GS_MESSAGE_SEGMENT && gs_lend_is_small(node, encoded, first->len));
+        outbox->payloads.len = message.at + first->len;
+        node->message = encoded;
+    }
+    memcpy(gs_native_extend_or_die(&outbox->messages, sizeof message), &message, sizeof message);
+}
+
+/* Data go to other nodes, and errors to the coordinator, which reads DONE and METRICS from the node itself. */
+void gs_native_on_send_message(void *ctx, const gs_frame_t *message)
+{
+    gs_native_t *native = ctx;
+    if (gs_frame_is_data(message)) {
+        put_out(native, message);
+    } else if (message->type == GS_MESSAGE_ERROR) {
+        uint8_t bytes[GS_MTU_MAX];
+        for (uint32_t fragment = 0; fragment < message->fragments; ++fragment) {
+            const gs_frame_t frame = gs_native_frame_of(&native->node, message, fragment);
+            gs_native_on_send(native, bytes, gs_wire_pack(&frame, gs_node_key(&native->node, frame.type), bytes));
+        }
+    }
+}
+
+void gs_native_put_aside(gs_native_t *native)
+{
+    const gs_native_outbox_t sent = native->outbox;
+    native->outbox = native->put_aside;
+    native->outbox.messages.len = 0;
+    native->outbox.payloads.len = 0;
+    native->put_aside = sent;
+}

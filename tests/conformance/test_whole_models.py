@@ -1,0 +1,90 @@
+"""The simulator's shortcuts for whole models give numpy's weights and rows, for single nodes and for groups."""
+
+import numpy as np
+import pytest
+
+from gossamer import twin_sim
+from tests.conformance.test_equal import first_difference, prepare
+
+RING, FULL = {"kind": "ring"}, {"kind": "full"}
+BAD_LINK = {"loss": 0.2, "duplication": 0.05, "corruption": 0.05}
+WITHOUT_BIAS = [{"kind": "dense", "width": 7, "bias": False, "activation": "relu"}, {"kind": "dense", "width": 10}]
+
+
+def experiment(topology, nodes=11, link=None, **policy):
+    return {
+        "experiment": {"name": "whole", "seed": 3, "nodes": nodes, "rounds": 3},
+        "data": {"set": "digits", "partition": "iid"},
+        "model": {"layers": [64, 9, 10]},
+        "train": {"batch": 4, "local_steps": 1, "lr": 0.3},
+        "policy": {"name": "dpsgd", **policy},
+        "topology": topology,
+        "link": link or {},
+    }
+
+
+def run(job, engine, folder, threads):
+    with twin_sim.open_place(job, "sim", engine, folder / f"{engine}-{threads}", threads) as place:
+        place.start(0)
+        rows = [place.round(number) for number in range(job.experiment.experiment.rounds)]
+        return rows, place.weights().view(np.uint32)
+
+
+def checked_totals(tables, folder):
+    """Compare the engines, and return the sums of the columns that count messages."""
+    job = prepare(tables, folder)
+    expected_rows, expected_weights = run(job, "numpy", folder, 1)
+    for threads in 1, 3:
+        rows, weights = run(job, "native", folder, threads)
+        assert first_difference(expected_rows, rows) is None
+        assert np.array_equal(weights, expected_weights)
+    return {fate: sum(row[f"messages_{fate}"] for own in rows for row in own) for fate in ("merged", "rejected")}
+
+
+CASES = {
+    "slices of floats": {},
+    "slices of bytes": {"bits": 8},
+    "slices of 16 bits": {"bits": 16},
+    "slices of 2 bits": {"bits": 2},
+    "slices that are shorter than a step": {"link": {"mtu_bytes": 99}},
+    "slices of several stretches": {"link": {"mtu_bytes": 2401}},
+    "joined frames": {"frames": "joined"},
+    "joined frames of 4 bits": {"frames": "joined", "bits": 4},
+    "missing slices": {"link": BAD_LINK},
+    "nothing arrives of some slices": {"link": {"loss": 0.8, "mtu_bytes": 400}},
+    "missing messages": {"frames": "joined", "link": BAD_LINK},
+    "momentum": {"merge_momentum": 0.5, "own_weight": 0.7},
+    "evicted messages": {"fifo": 9},
+    "error feedback": {"bits": 8, "error_feedback": True},
+}
+
+
+@pytest.mark.parametrize("topology", [RING, FULL], ids=["alone", "in groups"])
+@pytest.mark.parametrize("case", CASES)
+def test_means(case, topology, tmp_path):
+    assert checked_totals(experiment(topology, **CASES[case]), tmp_path)["merged"] > 0
+
+
+@pytest.mark.long
+def test_more_nodes_than_fit_a_group(tmp_path):
+    tables = experiment(FULL, nodes=131) | {"model": {"layers": [64, 10]}}
+    tables["experiment"]["rounds"] = 1
+    assert checked_totals(tables, tmp_path)["merged"] == 131 * 130
+
+
+def test_groups_whose_nodes_differ_in_their_messages_and_memory(tmp_path):
+    tables = experiment({"kind": "watts_strogatz", "degree": 10, "rewire": 0.5}, nodes=23)
+    tables |= {"churn": {"away": 0.1, "span": 1}, "boards": {"groups": [{"nodes": "0-2", "frugal": True}]}}
+    assert checked_totals(tables, tmp_path)["merged"] > 0
+
+
+def test_the_checksum_of_a_layer_without_biases(tmp_path):
+    tables = experiment(RING) | {"model": {"input": [8, 8, 1], "layers": WITHOUT_BIAS}}
+    assert checked_totals(tables, tmp_path)["merged"] == 3 * 11 * 2
+
+
+@pytest.mark.parametrize("frames", ["independent", "joined"])
+@pytest.mark.parametrize("bits", [32, 16])
+def test_honest_models_beyond_the_bound_are_rejected(frames, bits, tmp_path):
+    tables = experiment(RING, frames=frames, bits=bits, max_norm=1.0)
+    assert checked_totals(tables, tmp_path) == {"merged": 0, "rejected": 3 * 11 * 2}
