@@ -471,8 +471,14 @@ def _versions(experiment: Experiment) -> dict[str, Any]:
 
 @cache  # A process keeps the code that it started with.
 def _git_describe() -> str | None:
-    command = ["git", "-C", str(Path(__file__).parent), "describe", "--always", "--dirty", "--tags"]
-    try:
+    def git(*arguments: str) -> str:
+        command = ["git", "-C", str(Path(__file__).parent), *arguments]
         return subprocess.run(command, capture_output=True, text=True, timeout=5, check=True).stdout.strip()
+
+    try:
+        if git("tag"):
+            return git("describe", "--always", "--dirty", "--tags")
+        # Without tags, `describe` gives the same, but only after it has searched the whole history.
+        return git("rev-parse", "--short", "HEAD") + ("-dirty" if git("diff", "--name-only", "HEAD") else "")
     except OSError, subprocess.SubprocessError:
         return None

@@ -9,7 +9,6 @@ from typing import Final
 
 from gossamer.experiment import DataSection, Experiment, folder_numbers
 from gossamer.models._dataset import Confirmation, Dataset
-from gossamer.models.files import roles
 
 _SHOWN: Final = 3
 
@@ -39,9 +38,19 @@ def describe_test_rows(data: DataSection, dataset: Dataset) -> str:
 
 def left_out_columns(dataset: Dataset) -> str:
     """Return a clause that names the columns of numbers which are no features, if there are any."""
+    from gossamer.models.files import roles
+
     if not (names := [column.name for column in dataset.left_out(*roles.REASONS)]):
         return ""
     return f" without {', '.join(names[:_SHOWN])}, as IDs, clocks and copies of the class count only in data.features"
+
+
+def unread_columns(dataset: Dataset) -> str:
+    """Return a clause that suggests the columns of images or lists as features, if there are any."""
+    from gossamer.models.files._nested import NESTED
+
+    nested = (column.name for column in dataset.columns if column.use.endswith(NESTED))
+    return "".join(f", or name column {name} in data.features" for name in nested)
 
 
 def _dealt(paths: list[Path], groups: tuple[int, ...], nodes: int) -> str:

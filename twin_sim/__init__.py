@@ -50,10 +50,13 @@ def open_place(
     faults. A caller that has the job's `workload` saves the place from working it out again.
     """
     from gossamer.twin_sim._batteries import with_batteries
-    from gossamer.twin_sim._draft_place import DraftPlace
 
     place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
-    return DraftPlace(place, job, run_dir, tell) if job.untranslated else place
+    if not job.untranslated:
+        return place
+    from gossamer.twin_sim._draft_place import DraftPlace
+
+    return DraftPlace(place, job, run_dir, tell)
 
 
 def _open(

@@ -17,8 +17,6 @@ from numpy.typing import NDArray
 
 from gossamer.job import Job
 from gossamer.native._core import core_path
-from gossamer.rules._drafts.program import Draft
-from gossamer.twin_sim._draft_calls import DraftCalls, rules_interface
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 Request = tuple[Callable[[], Any], Future[Any]]
@@ -33,6 +31,8 @@ class DraftNodes(NativeNodes):
     """Native nodes that call Python for their rules."""
 
     def __init__(self, job: Job, key: bytes, threads: int | None) -> None:
+        from gossamer.rules._drafts.program import Draft
+
         programs = {role: getattr(job.experiment, role).program for role in ("policy", "schedule")}
         self._drafts = {role: program for role, program in programs.items() if isinstance(program, Draft)}
         trains = any({"begin_round", "see_gradient"} & {*draft.declared.entries} for draft in self._drafts.values())
@@ -43,6 +43,8 @@ class DraftNodes(NativeNodes):
 
     def open(self, slots: Iterable[tuple[bytes, bytes]]) -> None:
         """Start all nodes anew, each with a new instance of its drafts."""
+        from gossamer.twin_sim._draft_calls import DraftCalls, rules_interface
+
         self.close()
         core = core_path(self._job.image)
         ffi, _ = rules_interface(core)

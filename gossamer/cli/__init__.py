@@ -112,12 +112,13 @@ for _command in chain(*_COMMANDS.values()):
 
 
 def _app_for(arguments: list[str]) -> typer.Typer:
-    """Return `app`, with only the group that the arguments name if they do, since typer prepares every command."""
+    """Return `app`, with only the group or command that the arguments name, since typer prepares every command."""
     groups = [one for one in app.registered_groups if one.typer_instance and _name(one.typer_instance) in arguments[:1]]
-    if not groups:
+    commands = [one for one in app.registered_commands if one.name in arguments[:1]]
+    if not groups and not commands:
         return app
     narrowed = copy.copy(app)
-    narrowed.registered_commands = []
+    narrowed.registered_commands = commands
     narrowed.registered_groups = groups
     return narrowed
 
@@ -126,19 +127,23 @@ def main(arguments: list[str] | None = None) -> int:
     """Run the command line and return its exit code; errors are one line each, without a traceback."""
     from gossamer._system import system
     from gossamer._util.progress import showing_progress
+    from gossamer.cli._startup import quick_imports
     from gossamer.errors import GossamerError, describe_os_error
 
     if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
         gc.set_threshold(500_000 if sys.argv[1:3] == ["fleet", "try"] else 10_000)
         atexit.register(gc.freeze)  # This spares the last collections, which would visit every object.
         # Otherwise, importing NumPy and each product of matrices make a thread spin on each processor for 0.1 s.
-        if sys.argv[1:2] in (["fleet"], ["new"]):
+        if sys.argv[1:2] in (["fleet"], ["new"], ["run"], ["study"]):
             os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
     given = system.expanded(sys.argv[1:]) if arguments is None else arguments
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # a name that the locale lacks must not end a run
     try:
+        if arguments is None and given[:1] == ["run"] and given[1:] and "--help" not in given:
+            with quick_imports():
+                import gossamer.cli._run  # noqa: F401
         with showing_progress() if arguments is None else contextlib.nullcontext():
             return _app_for(given)(given or ["--help"], standalone_mode=False) or 0
     except _REFUSED as error:

@@ -139,11 +139,11 @@ def _most_messages(experiment: Setup, plan: Plan, peers_max: int) -> int:
 
 def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
     """Return the words of `RULES_WORDS`; none without an author's rules."""
-    from gossamer.rules import rules_hash
-
     programs = [getattr(experiment, name).program for name in TAGS]
     if not any(programs):
         return {}
+    from gossamer.rules import rules_hash
+
     words = {**dict.fromkeys(RULES_WORDS, 0), "rules_parts": 1, "rules_hash": rules_hash(*programs)}
     options: list[int] = []
     for name, program in zip(TAGS, programs, strict=True):

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from pydantic import ConfigDict
+
 from gossamer.experiment._boards import BoardsSection
 from gossamer.experiment._burst import BurstSection
 from gossamer.experiment._data import DataSection
@@ -43,6 +45,8 @@ from gossamer.spec.plan import Absence, OwnLink, Plan, Topology
 
 class Setup(Section):
     """The sections of an experiment, each valid by itself."""
+
+    model_config = ConfigDict(defer_build=True)  # Only the subclass `Experiment` is validated.
 
     experiment: ExperimentSection
     data: DataSection

@@ -32,13 +32,14 @@ class Compiler:
 
     def resolve(self, flags: tuple[str, ...]) -> tuple[str, ...]:
         """Replace NATIVE and NATIVE_NARROW by what this compiler calls them."""
-        native = _native_flag(self) if NATIVE in flags or NATIVE_NARROW in flags else ()
-        words = {NATIVE: native, NATIVE_NARROW: native[:1]}
-        return tuple(word for flag in flags for word in words.get(flag, (flag,)))
+        return _resolved(flags, _native_flag(self) if NATIVE in flags or NATIVE_NARROW in flags else ())
 
     def identity(self, flags: tuple[str, ...]) -> str:
         """Describe compiler, target and processor under `flags`: every macro that is defined before the first line."""
-        macros, fault = _probe(self, self.resolve(flags))
+        # Most compilers take the first native flags. Trying them at once spares a warm start one call of the compiler.
+        macros, fault = _probe(self, self.resolve(flags) if IS_WINDOWS else _resolved(flags, _NATIVE_FLAGS[0]))
+        if macros is None:
+            macros, fault = _probe(self, self.resolve(flags))
         if macros is None:
             raise BuildError(f"{self} {fault}", "native", "set CC to gcc or clang")
         return macros
@@ -99,6 +100,11 @@ def available() -> bool:
     except BuildError:
         return False
     return True
+
+
+def _resolved(flags: tuple[str, ...], native: tuple[str, ...]) -> tuple[str, ...]:
+    words = {NATIVE: native, NATIVE_NARROW: native[:1]}
+    return tuple(word for flag in flags for word in words.get(flag, (flag,)))
 
 
 @cache

@@ -43,7 +43,7 @@ def library(*defines: str, fast: bool = True, tuning: tuple[str, ...] = ()) -> t
     The build takes less time if it is not `fast`, or has the `tuning_flags` of an image.
     """
     name, sources, flags = core_parts(*defines, fast=fast, tuning=tuning)
-    loaded = shared_library(name, sources, declarations(_PORT / "gs_native.h"), flags)
+    loaded = shared_library(name, sources, declarations(_PORT / "gs_native.h"), flags, caches_cdef=True)
     if fast:
         _loaded.add((defines, tuning))
     return loaded

@@ -79,7 +79,7 @@ class Inputs:
                 text = file.read()
             digest = hashlib.sha256(text).digest()
             if digest not in _DIRECTIVES:
-                _DIRECTIVES[digest] = _INCLUDE.findall(text)
+                _DIRECTIVES[digest] = _INCLUDE.findall(b"\n".join(line for line in text.split(b"\n") if b"inc" in line))
             self._files[path] = _File(text, digest, list(self._included(digest, os.path.dirname(path))))
         return self._files[path]
 

@@ -7,7 +7,7 @@ benchmarks/first_steps.py shows what a change here costs, both to compile and to
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -168,10 +168,18 @@ def compiler_flags(flags: Iterable[str]) -> tuple[str, ...]:
 def members() -> dict[str, tuple[Path, ...]]:
     """Return the files of each group."""
     found: dict[str, list[Path]] = {name: [] for name in GROUPS}
-    names = {FIRMWARE / path: name for name, group in GROUPS.items() for path in group.paths}
+    names = {path: name for name, group in GROUPS.items() for path in group.paths}
     for source in (*node_sources(FIRMWARE), *runtime_sources(FIRMWARE), *sorted(FIRMWARE.glob("port/native/*.c"))):
-        found[next(names[path] for path in (source, *source.parents) if path in names)].append(source)
+        found[_by_longest_path(source, names)].append(source)
     return {name: tuple(sources) for name, sources in found.items()}
+
+
+def _by_longest_path(source: Path, values: Mapping[str, str]) -> str:
+    """Return the value of the longest path below firmware/ that contains a file, or "" if none does."""
+    depth = len(FIRMWARE.parts)
+    parts = source.parts[depth:] if source.parts[:depth] == FIRMWARE.parts else ()
+    paths = ("/".join(parts[:length]) for length in range(len(parts), 0, -1))
+    return next((values[path] for path in paths if path in values), "")
 
 
 def units_of(sources: Sequence[Path], flags: tuple[str, ...]) -> list[Unit]:
@@ -185,7 +193,7 @@ def units_of(sources: Sequence[Path], flags: tuple[str, ...]) -> list[Unit]:
             for source in unit.sources:
                 del left[source]
     for source in left:
-        level = _single_level(source) if is_fast else None
+        level = _by_longest_path(source, SINGLE_LEVELS) if is_fast else ""
         units.append(Unit(source.name, (source,), _flags_of(source, flags, level)))
     return units
 
@@ -209,12 +217,7 @@ def _grouped(sources: Iterable[Path], flags: tuple[str, ...]) -> Iterator[Unit]:
             yield from (Unit(file.name, (file,), _flags_of(file, own, level)) for file in files if file in wanted)
 
 
-def _single_level(source: Path) -> str | None:
-    levels = {FIRMWARE / path: level for path, level in SINGLE_LEVELS.items()}
-    return next((levels[path] for path in (source, *source.parents) if path in levels), None)
-
-
-def _flags_of(source: Path, flags: tuple[str, ...], level: str | None) -> tuple[str, ...]:
+def _flags_of(source: Path, flags: tuple[str, ...], level: str) -> tuple[str, ...]:
     """Return the flags for the unit of a file, without those that would keep programs and libraries from sharing it."""
     is_checked = set(CHECKED) <= set(flags)
     folder = _RUNTIME if source.is_relative_to(_RUNTIME) else source.parent
@@ -223,7 +226,7 @@ def _flags_of(source: Path, flags: tuple[str, ...], level: str | None) -> tuple[
     if source.is_relative_to(FIRMWARE):
         needed = flags.index("-g1") if is_checked else None  # Sanitizers name lines there too.
         flags = tuple(flag for at, flag in enumerate(flags) if flag not in LINE_TABLES or at == needed)
-    if level is not None:
+    if level:
         flags = tuple(word for flag in flags for word in (level.split() if flag == "-O3" else (flag,)))
     if folder in _NARROW:
         flags = tuple(NATIVE_NARROW if flag == NATIVE else flag for flag in flags)

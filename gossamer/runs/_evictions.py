@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import numpy as np
-
 from gossamer._util.rows import table_of
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, RulesPolicy
@@ -20,7 +18,7 @@ def without_evictions(experiment: Experiment, number: int, rows: Sequence[Row]) 
     is_lockstep = experiment.experiment.pace == "lockstep" and experiment.data.kind != "fleet"
     if not isinstance(policy, RulesPolicy) or is_chosen or not is_lockstep:
         return rows
-    by_node = table_of([rows], "messages_evicted", np.int64)[0]
+    by_node = table_of([rows], "messages_evicted", int)[0]
     if evicted := by_node.max():
         places = fifo_places(experiment, experiment.plan().peers_max)
         raise RunError(

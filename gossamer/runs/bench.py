@@ -14,11 +14,11 @@ from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import Experiment
 from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
-from gossamer.hil import Bench, HilPlace, Port
 from gossamer.job import Job
 from gossamer.place import Place, Tell
 
 if TYPE_CHECKING:
+    from gossamer.hil import Bench, Port
     from gossamer.hil._power import PowerSwitch
     from gossamer.runs._dialog import TerminalDialog
     from gossamer.toolchain import Image
@@ -115,6 +115,8 @@ def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Ca
         from gossamer.hil.networked import NetworkedPlace
 
         return NetworkedPlace(job, folder, job.experiment.hil, _key_of_flashed(job), tell=tell)
+    from gossamer.hil import HilPlace
+
     if request.virtual:
         from gossamer.twin_emu._machines.virtual import VirtualBench
 

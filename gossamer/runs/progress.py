@@ -11,8 +11,6 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
-import numpy as np
-
 from gossamer._results.standing import Scores, Standing
 from gossamer._util.outcome import row_scores
 from gossamer._util.progress import showing_progress
@@ -129,8 +127,8 @@ def figures(rows: Sequence[Row], metric: Metric = ACCURACY, scores: Sequence[flo
 
 def finite_losses(rows: Sequence[Row]) -> list[float]:
     """Return the training losses of the present nodes that have a finite one."""
-    losses = table_of([rows], "train_loss")
-    return list(losses[table_of([rows], "present", bool) & np.isfinite(losses)].tolist())
+    losses = table_of([rows], "train_loss")[table_of([rows], "present", bool)]
+    return list(filter(math.isfinite, losses.tolist()))
 
 
 def tested_scores(rows: Sequence[Row]) -> list[float]:

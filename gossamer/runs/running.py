@@ -20,20 +20,16 @@ from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment
-from gossamer.experiment._references import trained_with
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
 from gossamer.report import accuracy_text, cost_lines, write_report
-from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs._judging.runs import DIFFERS, check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs._metrics.classes import class_scores
 from gossamer.runs._metrics.last_scores import common_scores, last_weights
 from gossamer.runs._metrics.place import callbacks_of, measured
-from gossamer.runs._metrics.reference_training import choose_training
-from gossamer.runs._metrics.references import missing_references, train_references
 from gossamer.runs._private import (
     NOT_RESUMABLE,
     check_recorded_default,
@@ -114,6 +110,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     folder = folder_of(request)
     resumed = folder if request.resume and is_run(folder) else None
     if resumed is not None:
+        from gossamer.runs._corrected import refuse_corrected
+
         refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
     job = prepare(request.experiment, request.overrides, watcher.warn, resumed)
     for text in job.notes:
@@ -261,11 +259,16 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, engin
 
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:
+    from gossamer.runs._metrics.reference_training import choose_training
+    from gossamer.runs._metrics.references import missing_references, train_references
+
     watcher.say("training the baselines")
     training = choose_training(job.experiment)
     if isinstance(training, str):
         watcher.say(missing_references(training))
         return
+    from gossamer.experiment._references import trained_with
+
     watcher.say(f"the baselines use {training}, which did best on validation samples")
     found = train_references(trained_with(job.experiment, training), threads=threads)
     if note := missing_references(found):

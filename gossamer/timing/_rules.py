@@ -9,14 +9,17 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 import numpy as np
 
 from gossamer.job import Job
-from gossamer.rules import Node, Program, RulesFaultError
+from gossamer.rules import RulesFaultError
 from gossamer.rules.author import F32, U32, Message
 from gossamer.spec.settings import Settings
+
+if TYPE_CHECKING:
+    from gossamer.rules import Node, Program
 
 _ROUNDS: Final = 4  # of which the mean is taken
 _LARGE: Final = 30_000  # parameters, from which on one round is enough

@@ -227,3 +227,19 @@ def test_a_compiler_that_a_signal_ends_is_said(answers: str, tmp_path: Path, mon
 
 def test_native_becomes_a_flag_of_the_compiler() -> None:
     assert NATIVE not in find_compiler().resolve(FAST)
+
+
+def test_cached_declarations_follow_their_text_and_survive_damage(tmp_path: Path, cache: Path, capfd) -> None:
+    path = source(tmp_path / "c", 42)
+
+    def load(kind: str) -> tuple[int, int]:
+        cdef = f"typedef {kind} word_t; int answer(void);"
+        ffi, lib = shared_library("answer", [path], cdef, ("-O0",), caches_cdef=True)
+        return ffi.sizeof("word_t"), lib.answer()
+
+    assert [load(kind) for kind in ("int16_t", "int64_t", "int16_t")] == [(2, 42), (8, 42), (2, 42)]
+    first, second = cache.glob("*-declarations.py")
+    first.write_text("")
+    second.write_text("import (")
+    assert (load("int16_t"), load("int64_t")) == ((2, 42), (8, 42))
+    assert first.read_text() and not capfd.readouterr().out

@@ -84,7 +84,7 @@ def calls(tmp_path, monkeypatch):
     monkeypatch.setenv("CC", str(compiler.path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     for module in _core, _plan, memory:
-        monkeypatch.setattr(module, "shared_library", lambda name, sources, _, flags: shared_path(name, sources, flags))
+        monkeypatch.setattr(module, "shared_library", lambda *given, **_: shared_path(*given[:2], given[3]))
     monkeypatch.setattr(_core, "library", _core.library.__wrapped__)
     monkeypatch.setattr(_core, "_loaded", set())
     monkeypatch.setattr(host, "node_program", host.node_program.__wrapped__)

@@ -92,6 +92,7 @@ PACKAGES = {
     "gossamer.live._files": "starlette",
     "gossamer.live._loopback": "starlette uvicorn",
     "gossamer.live._server": "orjson starlette",
+    "gossamer.native._declarations": "_cffi_backend cffi",
     "gossamer.record": "numpy",
     "gossamer.report._markup": "numpy orjson",
     "gossamer.report._paper": "matplotlib numpy",

@@ -7,6 +7,10 @@ import sys
 
 import pytest
 
+from gossamer.experiment import load_experiment
+from gossamer.models import prepare
+from gossamer.native import available
+from gossamer.native._core import library_for
 from tests.project.sources import ROOT, SOURCES
 
 RUN = """
@@ -26,6 +30,21 @@ for module in pkgutil.walk_packages(gossamer.cli.__path__, "gossamer.cli."):
         importlib.import_module(module.name)
 print(*sys.modules)
 """
+COMMAND = """
+import sys
+from gossamer.cli import main
+
+assert main() == 0
+print(*sys.modules)
+"""
+# A warm run of a built-in policy on a built-in data set imports no module whose name begins with one of these.
+UNNEEDED = (
+    *("cffi", "pycparser", "rich", "serial", "paho", "ssl", "starlette", "yaml", "cryptography"),
+    *(f"gossamer.{name}" for name in "_api _study _extras codegen fleet hil live toolchain twin_emu".split()),
+    *(f"gossamer.rules.{name}" for name in "program node _reading _arrays _c. _python _drafts".split()),
+    *(f"gossamer.report.{name}" for name in "_bursts _review _guesses".split()),
+    *("gossamer.models.files", "gossamer.twin_sim.lockstep", "gossamer.twin_sim.events", "gossamer.link.free"),
+)
 SLOW_PACKAGES = {"scipy", "sklearn", "matplotlib", "pandas", "pyarrow"}
 # A file, an import that it must not have, and the contract that says so.
 PLANTED = [
@@ -43,6 +62,16 @@ def test_a_plain_run_loads_no_fleet_and_no_slow_package(tmp_path):
     assert "gossamer.runs.running" in loaded
     assert [name for name in loaded if name.startswith(("gossamer.fleet", "gossamer._extras"))] == []
     assert not SLOW_PACKAGES.intersection(loaded)
+
+
+@pytest.mark.skipif(not available(), reason="no C compiler")
+def test_a_warm_run_imports_only_what_it_needs(tmp_path):
+    file = ROOT / "examples/demo.toml"
+    library_for(prepare(load_experiment(file)).image)
+    command = [sys.executable, "-c", COMMAND, "run", file, "--set", "experiment.rounds=5"]
+    loaded = subprocess.check_output(command, cwd=tmp_path, encoding="utf-8").splitlines()[-1].split()
+    assert "gossamer.twin_sim.native" in loaded
+    assert [name for name in loaded if name.startswith(UNNEEDED) or name in SLOW_PACKAGES] == []
 
 
 @pytest.mark.long

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import math
 import shutil
+import subprocess
 from pathlib import Path
 
 import numpy as np
 import pytest
 
+from gossamer import record
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, load_experiment
@@ -289,3 +291,22 @@ def test_a_run_of_another_version_is_not_continued(tmp_path: Path, experiment: E
     with pytest.raises(RunError, match=f"{kind} version 0.*new run"):
         Recorder.resume(tmp_path / "a", experiment, "sim", "numpy")
     assert {file.name: file.read_bytes() for file in (tmp_path / "a").iterdir() if file.is_file()} == before
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
+def test_the_commit_is_named_as_git_describes_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def git(*arguments: str) -> str:
+        command = ["git", "-c", "user.name=a", "-c", "user.email=a@example.org", *arguments]
+        return subprocess.check_output(command, cwd=tmp_path, text=True).strip()
+
+    monkeypatch.setattr(record, "__file__", str(tmp_path / "package" / "record.py"))
+    (tmp_path / "package").mkdir()
+    (tmp_path / "file").write_text("1")
+    for arguments in ("init",), ("add", "."), ("commit", "-m", "First"):
+        git(*arguments)
+    commit = git("describe", "--always")
+    assert record._git_describe.__wrapped__() == commit
+    (tmp_path / "file").write_text("22")
+    assert record._git_describe.__wrapped__() == f"{commit}-dirty"
+    git("tag", "v1")
+    assert record._git_describe.__wrapped__() == "v1-dirty"

@@ -38,11 +38,11 @@ def read_only_by(program: Program, entries: Set[str]) -> list[str]:
 
 def method_of(e: Setup) -> str | None:
     """Return the name of the published method whose behaviour the class of [policy] has, also if it is a copy."""
+    if (program := e.policy.program) is None:
+        return None
     from gossamer.rules import load
     from gossamer.rules.methods import METHODS, source_of
 
-    if (program := e.policy.program) is None:
-        return None
     for name, source in METHODS.items():
         if split(source)[1] == program.name and load(source_of(name)).hash == program.hash:
             return name

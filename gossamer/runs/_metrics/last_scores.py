@@ -7,18 +7,20 @@ import zlib
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._results.last_scores import untested_nodes, untested_warnings
 from gossamer._results.traffic import COUNTED
-from gossamer._study import TimedOutcome
 from gossamer.errors import GossamerError
 from gossamer.job import Job
 from gossamer.runs._metrics.simulating import final_weights
 from gossamer.spec.nn import F32, Bool
+
+if TYPE_CHECKING:
+    from gossamer._study import TimedOutcome
 
 
 def with_absent_nodes_scored(outcome: TimedOutcome, job: Job, liars: Bool, weights: F32 | None) -> TimedOutcome:
