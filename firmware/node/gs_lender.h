@@ -69,7 +69,7 @@ static inline void gs_lender_use_bench(gs_lender_t *lender, uint8_t *bench)
 {
     gs_node_t *node = &lender->node;
     const size_t *at = lender->bench_at;
-    float **const arrays[] = {&node->start, &node->gradient, &node->average, &node->scratch, &node->floats};
+    float **const arrays[] = {&node->start, &node->gradient, &node->average, &node->scratch, &node->transposed};
     _Static_assert(sizeof arrays / sizeof *arrays == PART_SHARD - PART_START, "list every part, in order");
     for (size_t i = 0; i < PART_SHARD - PART_START; ++i) {
         if (*arrays[i] && at[PART_START + i] != GS_LENDER_IN_ARENA) {

@@ -94,7 +94,8 @@ static void list_parts(const gs_config_t *config, const gs_facts_t *facts, const
         "activations, outgoing", greater(greater(gs_nn_scratch_floats(&config->model, config->batch) * sizeof(float),
                                                  aligned(message_bytes(facts)) + config->mtu),
                                          sorting_bytes(config, facts))};
-    parts[PART_FLOATS] = (gs_arena_part_t){"samples as floats", 0};
+    parts[PART_TRANSPOSED] =
+        (gs_arena_part_t){"transposed layer", gs_perceptron_transposed_floats(&config->model) * sizeof(float)};
     parts[PART_SHARD] = (gs_arena_part_t){"shard", gs_memory_shard_bytes(config, config->shard_max)};
     parts[PART_LISTS] = (gs_arena_part_t){"sample lists", listed * sizeof(uint16_t) + gs_private_secret_bytes(config)};
     const size_t plan_bytes = config->planned_rounds ? sizeof(gs_plan_t) : 0; /* It follows the FIFO's weights. */
@@ -208,7 +209,7 @@ void gs_memory_lay_out(gs_node_t *node)
     node->gradient = FLOATS(PART_GRADIENT);
     node->average = FLOATS(PART_AVERAGE);
     node->scratch = FLOATS(PART_ACTIVATIONS);
-    node->floats = FLOATS(PART_FLOATS);
+    node->transposed = FLOATS(PART_TRANSPOSED);
 #undef FLOATS
     node->shard = node->port.shard ? (uint8_t *)(uintptr_t)node->port.shard : at[PART_SHARD];
     node->lists = (uint16_t *)(void *)at[PART_LISTS];

@@ -126,7 +126,7 @@ typedef struct {
     float *gradient; /* also importance, and denominators; NULL: a lean node does without */
     float *average;  /* NULL: no score average */
     float *scratch;
-    float *floats; /* what a round trains on, converted; NULL: it is converted batch by batch */
+    float *transposed; /* room for a perceptron's first layer; NULL for other models, and without vectors */
     uint8_t *shard;
     uint16_t *lists; /* validation, then training samples; then the deck of the batches */
     uint8_t *policy; /* what the policy works with */

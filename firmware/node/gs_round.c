@@ -280,12 +280,12 @@ static bool descend_directly(gs_node_t *node)
     const bool needs_gradient = node->objective || config->model.plan || gs_rules_see_gradient(node) ||
                                 (node->samplewise && node->samplewise->gradient) ||
                                 gs_score_of(config).source == GS_FROM_STEPS;
-    if (!gs_model_is_perceptron(&config->model) || !is_plain || needs_gradient || !gs_perceptron_can_descend(rate)) {
+    if (!node->transposed || !is_plain || needs_gradient || !gs_perceptron_can_descend(rate)) {
         return false;
     }
     const gs_descent_t descent = {&node->samples, take_batch, node, config->batch, steps, rate};
     gs_frugal_guard(node, true);
-    gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch);
+    gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch, node->transposed);
     gs_frugal_guard(node, false);
     if (node->cursor == node->local_steps) {
         end_training(node, false);
@@ -409,7 +409,7 @@ static void evaluate_some(gs_node_t *node)
     const uint32_t count = gs_nn_measured_at_once(&config->model, config->batch, config->test_count - node->cursor);
     if (count) {
         const gs_batch_t batch = {&config->test, NULL, node->cursor, count, NULL};
-        gs_nn_measure(&config->model, node->w, &batch, &node->test_loss, node->test_sums, node->scratch);
+        gs_node_measure(node, &batch, &node->test_loss, node->test_sums);
         node->cursor += count;
         if (node->cursor < config->test_count) {
             return;

@@ -32,7 +32,7 @@ bool gs_node_validate_some(gs_node_t *node, uint32_t *cursor, float *loss, float
     const gs_config_t *config = &node->config;
     const uint32_t count = gs_nn_measured_at_once(&config->model, config->batch, node->n_val - *cursor);
     const gs_batch_t batch = {&node->samples, node->lists + *cursor, 0, count, NULL};
-    gs_nn_measure(&config->model, node->w, &batch, loss, sums, node->scratch);
+    gs_node_measure(node, &batch, loss, sums);
     *cursor += count;
     if (*cursor < node->n_val) {
         return false;

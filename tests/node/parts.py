@@ -110,8 +110,8 @@ size_t gs_optimizer_floats(const gs_optimizer_t *optimizer, uint32_t parameters)
 void gs_optimizer_reset(const gs_optimizer_t *optimizer, uint32_t parameters, float *state);
 void gs_optimizer_step(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g,
                        float *state);
-void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
-                  float *logits, float *scratch);
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t count, float *logits,
+                  float *scratch);
 void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
                    float *g, float *scratch);
 """

@@ -1,23 +1,33 @@
 /* Call a perceptron as a node does, whether the build has vectors or not. */
+#include <stdlib.h>
+
 #include "gs_nn.h"
 #include "gs_optimizer.h"
 
-void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
-                  float *logits, float *scratch);
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t count, float *logits,
+                  float *scratch);
 void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
                    float *g, float *scratch);
 
+#if GS_LANES > 1
+static float *parts_transposed_room(const gs_model_t *model)
+{
+    const size_t bytes = gs_perceptron_transposed_floats(model) * sizeof(float);
+    return memset(malloc(bytes), 0xff, bytes);
+}
+#endif
+
 /* Write the logits of the first `count` samples. */
-void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t batch, uint32_t count,
-                  float *logits, float *scratch)
+void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t count, float *logits,
+                  float *scratch)
 {
 #if GS_LANES > 1
     float unused[1 + GS_SUMS] = {0};
+    float *room = parts_transposed_room(model);
     const gs_soft_t soft = {.outputs = logits};
-    gs_nn_measure(model, w, &(gs_batch_t){samples, NULL, 0, gs_nn_measured_at_once(model, batch, count), &soft}, unused,
-                  unused + 1, scratch);
+    gs_perceptron_measure(model, w, &(gs_batch_t){samples, NULL, 0, count, &soft}, unused, unused + 1, scratch, room);
+    free(room);
 #else
-    (void)batch;
     for (uint32_t s = 0; s < count; ++s, logits += model->classes) {
         const float *z = gs_perceptron_forward(model, w, &(gs_batch_t){samples, NULL, s, 1, NULL}, scratch);
         memcpy(logits, z, model->classes * sizeof *z);
@@ -40,7 +50,9 @@ void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, u
 #if GS_LANES > 1
     if (gs_perceptron_can_descend(rate)) {
         const gs_descent_t descent = {next.samples, parts_next_rows, &next, next.count, steps, rate};
-        gs_perceptron_descend(model, w, &descent, loss, scratch);
+        float *room = parts_transposed_room(model);
+        gs_perceptron_descend(model, w, &descent, loss, scratch, room);
+        free(room);
         return;
     }
 #endif

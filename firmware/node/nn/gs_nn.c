@@ -151,7 +151,7 @@ void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *ba
 #endif
 #if GS_LANES > 1
     if (perceptron) {
-        gs_perceptron_measure(model, w, batch, loss, sums, scratch);
+        gs_perceptron_measure(model, w, batch, loss, sums, scratch, NULL);
         return;
     }
 #endif

@@ -38,10 +38,17 @@ const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *bat
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
 
+/* With vectors, many batches go faster if the first layer is transposed once for all of them. This is the room for it. */
+static inline size_t gs_perceptron_transposed_floats(const gs_model_t *model)
+{
+    const bool is_used = GS_LANES > 1 && gs_model_is_perceptron(model);
+    return is_used ? GS_LANES + model->inputs * gs_perceptron_row(model->layer->outputs) : 0;
+}
+
 #if GS_LANES > 1
-/* gs_nn_measure for any number of samples, in the scratch of any batch size. */
+/* gs_nn_measure for any number of samples, in the scratch of any batch size. `transposed` may be NULL. */
 void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
-                           float *scratch);
+                           float *scratch, float *transposed);
 
 /* Steps of SGD without momentum or weight decay. */
 typedef struct {
@@ -57,7 +64,8 @@ bool gs_perceptron_can_descend(float rate);
 
 /* Take the steps, and add each one's loss to *loss. The bits are those of gs_nn_gradient and gs_optimizer_step, but no
    gradient is stored, and weights whose gradient is zero are not touched. */
-void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch);
+void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
+                           float *transposed);
 #else
 /* Add the gradient by a layer's weights to a product whose b is the panel and whose columns are inputs, from number `from`
    on; of dz[outputs][samples] and x[fan_in][samples]. Where x is NULL the batch is read, and the panel's other columns must

@@ -24,12 +24,11 @@ static inline uint32_t gs_panel_width(uint32_t columns)
 }
 
 /* c[r][i] = c[r][i] + a(0, r) * b[0][i] + a(1, r) * b[1][i] + ..., every product and every sum rounded, in this order.
-   Rows of b and c have `width` columns and stand b_k and c_r floats apart; a(k, r) = a[k * a_k + r * a_r]. */
+   Rows of b and c have `width` columns and stand b_k and c_r floats apart; a(k, r) = a[r * a_r + k]. */
 typedef struct {
     float *c;
     const float *a;
     const float *b;
-    size_t a_k;
     size_t a_r;
     size_t b_k;
     size_t c_r;

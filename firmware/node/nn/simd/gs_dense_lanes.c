@@ -62,7 +62,7 @@ static void clear_padding(float *rows, uint32_t count, uint32_t columns)
 /* The share of nonzeros in a few samples. */
 static float density_of(const gs_dense_rows_t *rows, uint32_t samples)
 {
-    const uint32_t seen = at_most(samples, 2);
+    const uint32_t seen = at_most(samples, GS_DENSE_PROBED);
     uint32_t nonzeros = 0;
     for (size_t i = 0; i < seen * gs_perceptron_row(rows->width); ++i) {
         nonzeros += rows->at[i] != 0.0f;
@@ -70,11 +70,14 @@ static float density_of(const gs_dense_rows_t *rows, uint32_t samples)
     return (float)nonzeros / (float)(seen * rows->width);
 }
 
-/* Each addition waits for the one before it, so a term takes no less time than 6 vectors. */
+/* Rows that go together have more terms than one alone, but share what each term costs beside its vectors. */
 static float masked_cost(uint32_t rows, uint32_t terms, float density, uint32_t columns)
 {
-    const float vectors = (float)(columns > 6 * GS_LANES ? padded(columns) / GS_LANES : 6);
-    return (float)rows * vectors * (1.2f * density * (float)terms + 3.0f * (float)((terms + STRIP - 1) / STRIP));
+    const uint32_t vectors = padded(block_of(columns)) / GS_LANES;
+    const float together = (float)gs_masked_rows_together(vectors);
+    const float share = density * (2.0f + together) / 3.0f;
+    const float steps = (share < 1.0f ? share : 1.0f) * (float)terms + 2.0f * (float)((terms + STRIP - 1) / STRIP);
+    return (float)rows * steps * (float)(padded(columns) / GS_LANES) * (1.0f + 3.0f / (together * (float)vectors));
 }
 
 static float transposing_cost(uint32_t rows, uint32_t columns)
@@ -163,16 +166,10 @@ static void add_strip(const gs_dense_t *dense, gs_masked_product_t *product, con
     const uint32_t terms = at_most(factors->width - first, STRIP);
     uint64_t *masks = masks_in(dense);
     product->masks = masks;
-    product->a = factors->at + first;
-    product->a_row = padded(factors->width);
-    product->a_term = 1;
+    product->a = (gs_factors_t){factors->at, factors->table, first, padded(factors->width), 1};
     product->b_term = product->columns;
     product->rows = dense->samples;
-    if (skips) {
-        gs_masks_of_nonzeros(product->a, product->a_row, 1, product->rows, terms, masks);
-    } else {
-        gs_masks_of_all(product->rows, terms, masks);
-    }
+    gs_write_masks(&product->a, product->rows, terms, skips, masks);
     gs_masked_product(product);
     product->start = product->c;
     product->start_row = product->c_row;
@@ -230,7 +227,6 @@ static void outputs_across_samples(const gs_dense_t *dense)
             gs_product_add(&(gs_product_t){.c = dense->by_output + s,
                                            .a = dense->w + i,
                                            .b = dense->scratch,
-                                           .a_k = 1,
                                            .a_r = inputs,
                                            .b_k = padded(columns),
                                            .c_r = row,
@@ -292,12 +288,8 @@ static void mask_columns(const gs_dense_t *dense, const gs_dense_rows_t *factors
     const uint32_t row = padded(factors->width);
     uint64_t *masks = masks_in(dense);
     for (uint32_t s = 0; s < dense->samples; s += STRIP, masks += row) {
-        const uint32_t terms = at_most(dense->samples - s, STRIP);
-        if (skips) {
-            gs_masks_of_nonzeros(factors->at + (size_t)s * row, 1, row, factors->width, terms, masks);
-        } else {
-            gs_masks_of_all(factors->width, terms, masks);
-        }
+        const gs_factors_t a = {factors->at, factors->table, (size_t)s * row, 1, row};
+        gs_write_masks(&a, factors->width, at_most(dense->samples - s, STRIP), skips, masks);
     }
 }
 
@@ -307,8 +299,8 @@ static void sum_over_samples(const gs_dense_t *dense, const gs_masked_product_t 
     gs_masked_product_t strip = *whole;
     for (uint32_t s = 0; s < dense->samples; s += STRIP) {
         const bool is_last = dense->samples - s <= STRIP;
-        strip.masks = whole->masks + s / STRIP * whole->a_term;
-        strip.a = whole->a + s * whole->a_term;
+        strip.masks = whole->masks + s / STRIP * whole->a.term;
+        strip.a.first = whole->a.first + s * whole->a.term;
         strip.b = whole->b + s * whole->b_term;
         strip.c = is_last ? whole->c : dense->scratch;
         strip.c_row = is_last ? whole->c_row : padded(whole->columns);
@@ -325,9 +317,7 @@ static gs_masked_product_t outer_products(const gs_dense_t *dense, const gs_dens
                                           const gs_dense_rows_t *rows, uint32_t column, const float *rate)
 {
     return (gs_masked_product_t){.masks = masks_in(dense) + row,
-                                 .a = factors->at + row,
-                                 .a_row = 1,
-                                 .a_term = padded(factors->width),
+                                 .a = {factors->at, factors->table, row, 1, padded(factors->width)},
                                  .b = rows->at + column,
                                  .b_term = padded(rows->width),
                                  .rows = at_most(factors->width - row, STRIP),

@@ -8,12 +8,15 @@
 #include "../gs_perceptron.h"
 #include "gs_masked_product.h"
 
+#define GS_DENSE_PROBED 2u /* Estimates count the zeros in so many samples. */
+
 /* A batch's inputs of a layer, or the slopes of the loss by its outputs. Each sample has a row, which is padded with zeros
    to gs_perceptron_row(width). */
 typedef struct {
     float *at;
     uint32_t width;
-    bool is_moderate; /* see gs_are_moderate */
+    bool is_moderate;   /* see gs_are_moderate */
+    const float *table; /* If set, the rows hold bytes instead; see gs_factors_t. Only a transposed W can take those. */
 } gs_dense_rows_t;
 
 /* One layer and one batch, with the memory to work in. */

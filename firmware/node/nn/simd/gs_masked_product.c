@@ -7,11 +7,12 @@
 
 #define MODERATE_BITS ((127u + 28u) << 23)
 
-/* GS_UNROLL stops at 8 with gcc. */
 #if defined(GS_NO_UNROLLING) || defined(__clang__)
 #define EACH_SUM(count) GS_UNROLL for (uint32_t v = 0; v < (count); ++v)
+#define UNROLL_A_LITTLE
 #else
-#define EACH_SUM(count) _Pragma("GCC unroll 13") for (uint32_t v = 0; v < (count); ++v)
+#define EACH_SUM(count) _Pragma("GCC unroll 13") for (uint32_t v = 0; v < (count); ++v) /* GS_UNROLL stops at 8. */
+#define UNROLL_A_LITTLE _Pragma("GCC unroll 4")
 #endif
 
 __attribute__((noinline)) void gs_masked_finish(float *c, const float *sums, uint32_t count, const float *rate)
@@ -26,47 +27,86 @@ __attribute__((noinline)) void gs_masked_finish(float *c, const float *sums, uin
     }
 }
 
+/* With stores by memcpy, gcc would keep the last sum of a row in memory. */
 typedef gs_lanes_t unaligned_t __attribute__((aligned(4), may_alias));
 
+GS_INLINE void finish_row(const gs_masked_product_t *p, float *c, const gs_lanes_t *sum, const uint32_t vectors)
+{
+    const uint32_t rest = p->columns % GS_LANES;
+    const gs_lanes_t last = sum[vectors - 1];
+    if (p->rate) {
+        const float rate = *p->rate;
+        EACH_SUM(vectors - 1) * (unaligned_t *)(c + v * GS_LANES) -= rate * sum[v];
+    } else {
+        EACH_SUM(vectors - 1) * (unaligned_t *)(c + v * GS_LANES) = sum[v];
+    }
+    c += (vectors - 1) * GS_LANES;
+    if (rest) {
+        float sums[GS_LANES];
+        *(unaligned_t *)sums = last;
+        gs_masked_finish(c, sums, rest, p->rate);
+    } else {
+        *(unaligned_t *)c = p->rate ? gs_lanes_load(c) - *p->rate * last : last;
+    }
+}
+
+GS_INLINE void add_terms(const gs_masked_product_t *p, uint64_t mask, const size_t *a,
+                         gs_lanes_t sum[][GS_MASKED_VECTORS], const uint32_t vectors, const bool has_bytes)
+{
+    const uint8_t *bytes = p->a.elements;
+    const float *floats = p->a.elements;
+    for (; mask; mask &= mask - 1) {
+        const size_t k = (size_t)__builtin_ctzll(mask);
+        const float *b = p->b + k * p->b_term;
+        __asm__("" : "+r"(b)); /* Otherwise gcc keeps an address for each vector, and runs out of registers. */
+        GS_UNROLL for (uint32_t y = 0; y < gs_masked_rows_together(vectors); ++y)
+        {
+            const float factor = has_bytes ? p->a.table[(bytes + a[y])[k * p->a.term]] : (floats + a[y])[k * p->a.term];
+            EACH_SUM(vectors) sum[y][v] = sum[y][v] + gs_lanes_load(b + v * GS_LANES) * factor;
+        }
+    }
+}
+
+/* Each addition waits for the one before it. So narrow rows go `together`, with the terms that any of them needs. */
 GS_INLINE void masked_rows(const gs_masked_product_t *product, const uint32_t vectors)
 {
     const gs_masked_product_t p = *product; /* No store to c can change a copy. */
-    const uint32_t rest = p.columns % GS_LANES;
+    const uint32_t together = gs_masked_rows_together(vectors);
     const bool keeps_empty_rows = p.rate ? !p.start : p.start == p.c;
-    for (size_t r = 0; r < p.rows; ++r) {
-        uint64_t mask = p.masks[r];
+    for (size_t first = 0; first < p.rows; first += together) {
+        size_t row[GS_MASKED_ROWS];
+        uint64_t mask = 0;
+        GS_UNROLL for (uint32_t y = 0; y < together; ++y)
+        {
+            row[y] = first + y < p.rows ? first + y : first;
+            mask |= p.masks[row[y]];
+        }
         if (!mask && keeps_empty_rows) {
             continue;
         }
-        const float *a = p.a + r * p.a_row;
-        float *c = p.c + r * p.c_row;
-        gs_lanes_t sum[GS_MASKED_VECTORS];
-        EACH_SUM(vectors) sum[v] = (gs_lanes_t){0};
+        size_t a[GS_MASKED_ROWS];
+        gs_lanes_t sum[GS_MASKED_ROWS][GS_MASKED_VECTORS];
+        GS_UNROLL for (uint32_t y = 0; y < together; ++y)
+        {
+            a[y] = p.a.first + row[y] * p.a.row;
+            EACH_SUM(vectors) sum[y][v] = (gs_lanes_t){0};
+        }
         if (p.start) {
-            const float *start = p.start + r * p.start_row;
-            EACH_SUM(vectors) sum[v] = gs_lanes_load(start + v * GS_LANES);
+            GS_UNROLL for (uint32_t y = 0; y < together; ++y)
+            {
+                EACH_SUM(vectors) sum[y][v] = gs_lanes_load(p.start + row[y] * p.start_row + v * GS_LANES);
+            }
         }
-        for (; mask; mask &= mask - 1) {
-            const size_t k = (size_t)__builtin_ctzll(mask);
-            const float factor = a[k * p.a_term];
-            const float *b = p.b + k * p.b_term;
-            __asm__("" : "+r"(b)); /* Otherwise gcc keeps an address for each vector, and runs out of registers. */
-            EACH_SUM(vectors) sum[v] = sum[v] + gs_lanes_load(b + v * GS_LANES) * factor;
-        }
-        const gs_lanes_t last = sum[vectors - 1];
-        if (p.rate) {
-            const float rate = *p.rate;
-            EACH_SUM(vectors - 1) sum[v] = gs_lanes_load(c + v * GS_LANES) - rate * sum[v];
-        }
-        EACH_SUM(vectors - 1) * (unaligned_t *)(c + v * GS_LANES) = sum[v];
-        c += (vectors - 1) * GS_LANES;
-        if (rest) {
-            float sums[GS_LANES];
-            *(unaligned_t *)sums = last;
-            gs_masked_finish(c, sums, rest, p.rate);
+        if (p.a.table) {
+            add_terms(&p, mask, a, sum, vectors, true);
         } else {
-            const gs_lanes_t finished = p.rate ? gs_lanes_load(c) - *p.rate * last : last;
-            *(unaligned_t *)c = finished;
+            add_terms(&p, mask, a, sum, vectors, false);
+        }
+        GS_UNROLL for (uint32_t y = 0; y < together; ++y)
+        {
+            if (y == 0 || first + y < p.rows) {
+                finish_row(&p, p.c + (first + y) * p.c_row, sum[y], vectors);
+            }
         }
     }
 }
@@ -97,13 +137,10 @@ void gs_masked_product(const gs_masked_product_t *product)
 #undef WIDTH
 }
 
-static uint64_t lowest_bits(uint32_t count)
-{
-    return count < 64 ? ((uint64_t)1 << count) - 1 : UINT64_MAX;
-}
+/* --- masks ------------------------------------------------------------------------------------------------------ */
 
-/* The mask of GS_MASKED_TERMS consecutive factors. */
-GS_INLINE uint64_t mask_of_row(const float *a)
+/* The mask of GS_MASKED_TERMS consecutive floats. */
+GS_INLINE uint64_t mask_of_floats(const float *a)
 {
     uint64_t mask = 0;
     GS_UNROLL for (uint32_t k = 0; k < GS_MASKED_TERMS; k += GS_LANES)
@@ -114,48 +151,94 @@ GS_INLINE uint64_t mask_of_row(const float *a)
     return mask;
 }
 
-/* For GS_LANES consecutive rows, the masks of the terms from `first` up to `end`, at most 32 of them. */
-GS_INLINE void masks_of_columns(const float *a, size_t a_term, uint32_t first, uint32_t end, uint32_t masks[GS_LANES])
+GS_INLINE uint64_t mask_of_bytes(const uint8_t *a)
+{
+    uint64_t zeros = 0;
+#ifdef __SSE2__
+    typedef char sixteen_t __attribute__((vector_size(16), aligned(1), may_alias));
+    GS_UNROLL for (uint32_t k = 0; k < GS_MASKED_TERMS; k += 16)
+    {
+        zeros |= (uint64_t)(uint32_t)__builtin_ia32_pmovmskb128((sixteen_t)(*(const sixteen_t *)(a + k) == 0)) << k;
+    }
+#else
+    const uint64_t low = 0x7f7f7f7f7f7f7f7fu;
+    for (uint32_t k = 0; k < GS_MASKED_TERMS; k += 8) {
+        uint64_t word;
+        memcpy(&word, a + k, sizeof word);
+        const uint64_t tops = ~(((word & low) + low) | word | low); /* the top bit of each byte that is 0 */
+        zeros |= (tops * 0x0002040810204081u) >> 56 << k;           /* The product gathers them in its top byte. */
+    }
+#endif
+    return ~zeros;
+}
+
+/* The masks of GS_LANES consecutive rows of floats. Each lane collects 32 bits at a time. */
+GS_INLINE void masks_of_float_columns(const float *a, size_t stride, uint32_t terms, uint64_t *masks)
 {
     typedef uint32_t bits_t __attribute__((vector_size(4 * GS_LANES)));
-    bits_t bits = {0};
-    for (uint32_t k = end; k-- > first;) {
-        bits = bits + bits - (bits_t)(gs_lanes_load(a + k * a_term) != 0.0f);
+    uint32_t halves[2][GS_LANES];
+    for (uint32_t half = 0; half < 2; ++half) {
+        bits_t bits = {0};
+        for (uint32_t k = terms < 32 * half + 32 ? terms : 32 * half + 32; k-- > 32 * half;) {
+            bits = bits + bits - (bits_t)(gs_lanes_load(a + k * stride) != 0.0f);
+        }
+        memcpy(halves[half], &bits, sizeof bits);
     }
-    memcpy(masks, &bits, sizeof bits);
+    GS_SIDE_BY_SIDE for (uint32_t i = 0; i < GS_LANES; ++i)
+    {
+        masks[i] = halves[0][i] | (uint64_t)halves[1][i] << 32;
+    }
 }
 
-void gs_masks_of_nonzeros(const float *a, size_t a_row, size_t a_term, uint32_t rows, uint32_t terms, uint64_t *masks)
+/* The same for 4 * GS_LANES rows of bytes, with 8 bits at a time. */
+GS_INLINE void masks_of_byte_columns(const uint8_t *a, size_t stride, uint32_t terms, uint8_t *restrict masks)
 {
-    if (a_term == 1) {
-        for (size_t r = 0; r < rows; ++r) {
-            masks[r] = mask_of_row(a + r * a_row) & lowest_bits(terms);
+    typedef uint8_t bits_t __attribute__((vector_size(4 * GS_LANES), aligned(1), may_alias));
+    uint8_t eighths[8][4 * GS_LANES];
+    GS_UNROLL for (uint32_t eighth = 0; eighth < 8; ++eighth)
+    {
+        bits_t bits = {0};
+        for (uint32_t k = terms < 8 * eighth + 8 ? terms : 8 * eighth + 8; k-- > 8 * eighth;) {
+            bits = bits + bits - (bits_t)(*(const bits_t *)(a + k * stride) != 0);
         }
-        return;
+        *(bits_t *)eighths[eighth] = bits;
     }
-    for (size_t r = 0; r < rows; r += GS_LANES) {
-        uint32_t low[GS_LANES];
-        uint32_t high[GS_LANES];
-        masks_of_columns(a + r, a_term, 0, terms < 32 ? terms : 32, low);
-        masks_of_columns(a + r, a_term, 32, terms, high);
-        GS_SIDE_BY_SIDE for (uint32_t i = 0; i < GS_LANES; ++i)
+    GS_SIDE_BY_SIDE for (size_t i = 0; i < 4 * GS_LANES; ++i)
+    {
+        GS_UNROLL for (size_t eighth = 0; eighth < 8; ++eighth)
         {
-            masks[r + i] = low[i] | (uint64_t)high[i] << 32;
+            masks[8 * i + eighth] = eighths[eighth][i];
         }
     }
 }
 
-void gs_masks_of_all(uint32_t rows, uint32_t terms, uint64_t *masks)
+void gs_write_masks(const gs_factors_t *factors, uint32_t rows, uint32_t terms, bool skips, uint64_t *masks)
 {
-    for (uint32_t r = 0; r < rows; ++r) {
-        masks[r] = lowest_bits(terms);
+    const gs_factors_t a = *factors;
+    const uint64_t all = terms < 64 ? ((uint64_t)1 << terms) - 1 : UINT64_MAX;
+    const uint8_t *bytes = (const uint8_t *)a.elements + a.first;
+    const float *floats = a.table ? NULL : (const float *)a.elements + a.first;
+    if (!skips || a.term == 1) {
+        for (size_t r = 0; r < rows; ++r) {
+            masks[r] =
+                !skips ? all : all & (a.table ? mask_of_bytes(bytes + r * a.row) : mask_of_floats(floats + r * a.row));
+        }
+    } else if (a.table) {
+        for (size_t r = 0; r < rows; r += 4 * GS_LANES) {
+            masks_of_byte_columns(bytes + r, a.term, terms, (uint8_t *)(masks + r));
+        }
+    } else {
+        for (size_t r = 0; r < rows; r += GS_LANES) {
+            masks_of_float_columns(floats + r, a.term, terms, masks + r);
+        }
     }
 }
 
 bool gs_are_moderate(const float *numbers, size_t count)
 {
     uint32_t greatest = 0;
-    for (size_t i = 0; i < count; ++i) {
+    UNROLL_A_LITTLE for (size_t i = 0; i < count; ++i)
+    {
         const uint32_t magnitude = gs_bits_of(numbers[i]) & 0x7fffffffu;
         greatest = magnitude > greatest ? magnitude : greatest;
     }

@@ -14,15 +14,24 @@
 #define GS_MASKED_TERMS 64u /* the bits of a mask */
 /* The vectors of a row of sums, which stays in registers. GS_MASKED_TERMS such rows fit into the level 1 cache. */
 #define GS_MASKED_VECTORS (GS_LANES == 16 ? 8u : 13u)
+#define GS_MASKED_ROWS 4u /* the most that are computed at a time */
 #define GS_MASKED_COLUMNS (GS_MASKED_VECTORS * GS_LANES)
 
-/* For each row r: sum = start[r], then sum = sum + a(r, k) * b[k] for each bit k of masks[r], from the lowest on.
-   Here a(r, k) = a[r * a_row + k * a_term]. The rows of b and of start are padded to whole vectors; those of c need not be. */
+/* The scalar factors of a product: a(r, k) is element `first + r * row + k * term`. Either `row` or `term` is 1. */
+typedef struct {
+    const void *elements;
+    const float
+        *table; /* NULL: the elements are floats. Otherwise they are bytes that index this, and table[0] is zero. */
+    size_t first;
+    size_t row;
+    size_t term;
+} gs_factors_t;
+
+/* For each row r: sum = start[r], then sum = sum + a(r, k) * b[k] for the bits k of masks[r], from the lowest on. A term
+   whose bit is set in a neighbouring row may be added too. The rows of b and of start are padded to whole vectors. */
 typedef struct {
     const uint64_t *masks;
-    const float *a;
-    size_t a_row;
-    size_t a_term;
+    gs_factors_t a;
     const float *b;
     size_t b_term;
     const float *start; /* NULL stands for +0. It may be c. */
@@ -36,15 +45,18 @@ typedef struct {
 
 void gs_masked_product(const gs_masked_product_t *product);
 
+/* How many rows of so many vectors a product computes at a time. */
+static inline uint32_t gs_masked_rows_together(uint32_t vectors)
+{
+    return vectors <= 2 ? GS_MASKED_ROWS : vectors <= 5 ? 2 : 1;
+}
+
 /* What a product does with up to GS_LANES of its sums: store them, or subtract their product with *rate. */
 void gs_masked_finish(float *c, const float *sums, uint32_t count, const float *rate);
 
-/* Write the masks of up to GS_MASKED_TERMS terms of a product's rows. A bit is set if its factor is not zero. Either `a_row`
-   or `a_term` is 1, and the floats behind `a` are readable up to a multiple of GS_MASKED_TERMS in that direction. */
-void gs_masks_of_nonzeros(const float *a, size_t a_row, size_t a_term, uint32_t rows, uint32_t terms, uint64_t *masks);
-
-/* Write masks that skip nothing. */
-void gs_masks_of_all(uint32_t rows, uint32_t terms, uint64_t *masks);
+/* Write the masks of up to GS_MASKED_TERMS terms. If the product `skips`, only factors that are not zero get a bit. This
+   reads up to GS_MASKED_TERMS elements past the factors, and writes masks up to a multiple of GS_MASKED_TERMS rows. */
+void gs_write_masks(const gs_factors_t *a, uint32_t rows, uint32_t terms, bool skips, uint64_t *masks);
 
 /* Whether all magnitudes are below 2^28, which excludes infinities and NaNs. A rate, an input and a slope below that bound
    move a weight by less than 2^100 in a batch of 2^16 samples, and so small a step cannot round a finite float to infinity. */

@@ -1,5 +1,5 @@
 /* gs_perceptron.h for processors with vectors: the order of the layers, and their memory. */
-#include "../../base/gs_bytes.h"
+#include "../../base/gs_math.h"
 #include "../tasks/gs_task.h"
 #include "gs_dense_lanes.h"
 #include "gs_lanes.h"
@@ -13,7 +13,7 @@ typedef struct {
     size_t by_output;
     size_t slopes[2]; /* of a layer's outputs and inputs, in turns */
     size_t values;    /* the inputs of each layer */
-    size_t transposed;
+    size_t table;     /* what each byte of a sample stands for */
     size_t end;
 } layout_t;
 
@@ -25,11 +25,11 @@ static layout_t layout_for(const gs_model_t *model, uint32_t count)
     layout_t at = {.by_output = gs_dense_scratch_floats(most > model->inputs ? most : model->inputs, count)};
     at.slopes[0] = at.by_output + outputs;
     at.slopes[1] = at.slopes[0] + outputs;
-    at.transposed = at.values = at.slopes[1] + outputs;
+    at.table = at.values = at.slopes[1] + outputs;
     for (uint32_t l = 0; l < model->layers; ++l) {
-        at.transposed += samples * gs_perceptron_row(gs_layer_inputs(&model->layer[l]));
+        at.table += samples * gs_perceptron_row(gs_layer_inputs(&model->layer[l]));
     }
-    at.end = at.transposed + model->inputs * gs_perceptron_row(model->layer->outputs);
+    at.end = at.table + 256;
     return at;
 }
 
@@ -53,7 +53,7 @@ static batch_pass_t begin_pass(const gs_model_t *model, const float *w, uint32_t
     const layout_t at = layout_for(model, count);
     scratch = gs_lanes_aligned(scratch);
     const gs_dense_t first = {.samples = count,
-                              .x = {scratch + at.values, model->inputs, false},
+                              .x = {scratch + at.values, model->inputs, false, NULL},
                               .outputs = model->layer->outputs,
                               .w = w,
                               .by_output = scratch + at.by_output,
@@ -75,7 +75,7 @@ static float *outputs_of(const batch_pass_t *pass, const gs_dense_t *dense)
 static gs_dense_t later_layer(const batch_pass_t *pass, uint32_t l, float *inputs)
 {
     gs_dense_t dense = pass->first;
-    dense.x = (gs_dense_rows_t){inputs, pass->model->layer[l - 1].outputs, false};
+    dense.x = (gs_dense_rows_t){inputs, pass->model->layer[l - 1].outputs, false, NULL};
     dense.outputs = pass->model->layer[l].outputs;
     dense.w = pass->w + pass->model->layer[l].at;
     dense.transposed = NULL;
@@ -91,14 +91,19 @@ static float *inputs_of(const batch_pass_t *pass, uint32_t l)
     return inputs;
 }
 
-/* Read the samples of a batch from number `first` on. */
-static void read_samples(const batch_pass_t *pass, const gs_batch_t *batch, uint32_t first)
+/* Read `count` samples of a batch from number `first` on. */
+static void read_samples(const batch_pass_t *pass, const gs_batch_t *batch, uint32_t first, uint32_t count)
 {
     const gs_dense_rows_t *x = &pass->first.x;
     const size_t row = gs_perceptron_row(x->width);
-    for (uint32_t s = 0; s < pass->first.samples; ++s) {
-        gs_lanes_put(x->at + (s + 1) * row - GS_LANES, &(gs_lanes_t){0}, GS_LANES);
-        gs_samples_read(batch->samples, (size_t)gs_batch_row(batch, first + s) * x->width, x->width, x->at + s * row);
+    for (uint32_t s = 0; s < count; ++s) {
+        const size_t at = (size_t)gs_batch_row(batch, first + s) * x->width;
+        if (x->table) {
+            memcpy((uint8_t *)x->at + s * row, batch->samples->features + at, x->width);
+        } else {
+            gs_lanes_put(x->at + (s + 1) * row - GS_LANES, &(gs_lanes_t){0}, GS_LANES);
+            gs_samples_read(batch->samples, at, x->width, x->at + s * row);
+        }
     }
 }
 
@@ -141,7 +146,7 @@ static void pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float
     pass->first.x.is_moderate = has_moderate_samples(pass, samples);
     for (uint32_t l = model->layers; l-- > 0;) {
         gs_dense_t later = l > 0 ? later_layer(pass, l, inputs_of(pass, l)) : pass->first;
-        gs_dense_rows_t dz = {scratch + pass->at.slopes[l % 2], later.outputs, false};
+        gs_dense_rows_t dz = {scratch + pass->at.slopes[l % 2], later.outputs, false, NULL};
         if (l == model->layers - 1) {
             gs_dense_rows_of_outputs(&later, dz.at);
         }
@@ -159,18 +164,29 @@ static void pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float
     }
 }
 
-/* Keep the first layer transposed for the next batches, if that pays for samples like those that were just read. */
-static void prepare_for(batch_pass_t *pass, uint32_t batches, bool trains)
+/* Keep the first layer transposed for so many batches like this one, if that pays. Bytes then need no conversion. */
+static void prepare_for(batch_pass_t *pass, const gs_batch_t *batch, uint32_t batches, bool trains, float *room)
 {
-    if (batches > 1 && gs_dense_gains_by_transposing(&pass->first, batches, trains)) {
-        gs_dense_transpose(&pass->first, pass->first.scratch + pass->at.transposed);
+    gs_dense_t *first = &pass->first;
+    const gs_samples_t *samples = batch->samples;
+    read_samples(pass, batch, 0, first->samples < GS_DENSE_PROBED ? first->samples : GS_DENSE_PROBED);
+    if (!gs_dense_gains_by_transposing(first, batches, trains)) {
+        return;
+    }
+    gs_dense_transpose(first, gs_lanes_aligned(room));
+    if (samples->type == GS_FEATURE_U8 && samples->offset == 0.0f && gs_is_finite(samples->scale)) {
+        float *table = first->scratch + pass->at.table;
+        for (int byte = 0; byte < 256; ++byte) {
+            table[byte] = (float)byte * samples->scale + samples->offset;
+        }
+        first->x.table = table;
     }
 }
 
 float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *scratch)
 {
     const batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
-    read_samples(&pass, batch, 0);
+    read_samples(&pass, batch, 0, batch->count);
     return pass_forward(&pass);
 }
 
@@ -201,15 +217,15 @@ static gs_outputs_t logits_from(const batch_pass_t *pass, const gs_batch_t *batc
 }
 
 void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
-                           float *scratch)
+                           float *scratch, float *transposed)
 {
     batch_pass_t pass = begin_pass(model, w, MEASURED_AT_ONCE, scratch);
     for (uint32_t first = 0; first < batch->count; first += MEASURED_AT_ONCE) {
         pass.first.samples = gs_panel_next(batch->count, first, MEASURED_AT_ONCE);
-        read_samples(&pass, batch, first);
-        if (first == 0) {
-            prepare_for(&pass, (batch->count - 1) / MEASURED_AT_ONCE + 1, false);
+        if (first == 0 && transposed) {
+            prepare_for(&pass, batch, (batch->count - 1) / MEASURED_AT_ONCE + 1, false, transposed);
         }
+        read_samples(&pass, batch, first, pass.first.samples);
         (void)pass_forward(&pass);
         for (uint32_t s = 0; s < pass.first.samples; s += GS_LANES) {
             const gs_outputs_t out = logits_from(&pass, batch, first, s);
@@ -223,16 +239,17 @@ bool gs_perceptron_can_descend(float rate)
     return gs_are_moderate(&rate, 1) && gs_bits_of(rate) >> 31 == 0;
 }
 
-void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch)
+void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
+                           float *transposed)
 {
     batch_pass_t pass = begin_pass(model, w, descent->batch, scratch);
     for (uint32_t step = 0; step < descent->steps; ++step) {
         const gs_batch_t batch = {descent->samples, descent->next_rows(descent->ctx), 0, descent->batch, NULL};
         float sum = 0.0f;
-        read_samples(&pass, &batch, 0);
         if (step == 0) {
-            prepare_for(&pass, descent->steps, true);
+            prepare_for(&pass, &batch, descent->steps, true, transposed);
         }
+        read_samples(&pass, &batch, 0, batch.count);
         (void)pass_forward(&pass);
         for (uint32_t s = 0; s < batch.count; s += GS_LANES) {
             const gs_outputs_t out = logits_from(&pass, &batch, 0, s);
