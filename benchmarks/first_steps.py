@@ -1,28 +1,27 @@
-"""Measure the CPU time of a new user's first commands, compilers included, beside another version of Gossamer.
+"""Measure the CPU time and memory of a new user's first commands, compilers included, beside another version.
 
-Run: python benchmarks/first_steps.py DATA [--beside OTHER_CHECKOUT] [--turns 3] [--only WORD]
+Run: python benchmarks/first_steps.py [DATA] [--beside OTHER_CHECKOUT] [--turns 3] [--only WORD]
 
-DATA has the folder `makers/gestures` of tests/outside.toml. The versions take turns, and the least time counts. Each
-has its own cache of builds. A cold series begins with nothing in that cache but the toolchain, which must be installed.
-The warm series show whether cheaper compiler flags slow the firmware down. docs/results/speed.md has the results.
+DATA has the folder `makers/gestures` of tests/outside.toml. Without it, only the series that `--only` selects run, and
+none on gestures. The versions take turns, and the least figures count. Memory is the peak of the largest process. Each
+version has its own cache of builds. A cold series begins with nothing in that cache but the toolchain, which `new` and
+the demo need. The warm series show how long a run takes to start, and whether cheaper compiler flags slow the firmware
+down. docs/results/speed.md has the results.
 """
 
 from __future__ import annotations
 
 import argparse
-import compileall
 import gzip
-import os
-import resource
+import shlex
 import shutil
-import subprocess
-import sys
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 import numpy as np
+from checkouts import THIS, Checkout, Usage, side_by_side
 
 from gossamer._util.cache import cache_folder
 
@@ -39,6 +38,12 @@ class Series:
     is_cold: bool = False
     untimed: str = ""  # This command comes first.
     weights: str = ""  # The versions should give these starting weights the same bits.
+    is_relative: bool = False  # The last command's time is also given as a multiple of the first one's.
+
+    @property
+    def needs_data(self) -> bool:
+        """Whether a command reads the recordings of gestures."""
+        return any(GESTURES[0] in command for command in self.commands.values())
 
 
 def _fleet(starter: str, file: str) -> Series:
@@ -59,6 +64,9 @@ SERIES: Final = (
             "then a simulation of a CNN": "run examples/digits_cnn.toml --out=cnn",
         },
         is_cold=True,
+    ),
+    Series(
+        {"importing numpy": "-c 'import numpy'", "a warm start": "run examples/demo.toml --out=sim"}, is_relative=True
     ),
     Series({"first `new`, for a table": "new p --from=arduino"}, is_cold=True, weights="p/weights.npz"),
     Series(
@@ -92,16 +100,15 @@ SERIES: Final = (
 class Version:
     """A checkout, with a folder for its projects and its cache."""
 
-    def __init__(self, checkout: Path, folder: Path, data: Path) -> None:
-        self.checkout = checkout.resolve()
+    def __init__(self, checkout: Checkout, folder: Path, data: Path | None) -> None:
+        self.checkout = checkout
         self._cache = folder / "cache"
         self._work = folder / "work"
         self._data = data
-        for name in "gossamer", "codegen", "hil", "models", "twin_emu", "twin_sim":  # As in an installed package.
-            compileall.compile_dir(self.checkout / name, quiet=1)
+        checkout.compile()
 
-    def cpu_s(self, series: Series) -> list[float]:
-        """Run a series in an empty folder, and return the CPU time of each command."""
+    def measure(self, series: Series) -> list[tuple[float, float]]:
+        """Run a series in an empty folder, and return each command's CPU seconds and peak memory in MiB."""
         if series.is_cold or not self._cache.exists():
             shutil.rmtree(self._cache, ignore_errors=True)
             (self._cache / "gossamer/toolchain").mkdir(parents=True)
@@ -111,28 +118,23 @@ class Version:
         shutil.rmtree(self._work, ignore_errors=True)
         self._work.mkdir()
         for name in "benchmarks", "examples", "scripts":
-            (self._work / name).symlink_to(self.checkout / name)
-        for name in GESTURES:
-            (self._work / name).write_bytes(gzip.decompress((self._data / f"makers/gestures/{name}.gz").read_bytes()))
+            (self._work / name).symlink_to(self.checkout.path / name)
+        if self._data:
+            for name in GESTURES:
+                packed = (self._data / f"makers/gestures/{name}.gz").read_bytes()
+                (self._work / name).write_bytes(gzip.decompress(packed))
         if series.untimed:
             self._run(series.untimed)
-        return [self._run(command) for command in series.commands.values()]
+        return [(usage.cpu_s, usage.peak_mib) for usage in map(self._run, series.commands.values())]
 
-    def _run(self, command: str) -> float:
-        words = command.split()
+    def _run(self, command: str) -> Usage:
+        words = shlex.split(command)
         if words[0] == ROUNDS:
             words[0] = str(HERE / ROUNDS)
-        elif not words[0].endswith(".py"):
+        elif not words[0].endswith((".py", "-c")):
             words = ["-m", "gossamer.cli", *words]
-        environment = os.environ | {"PYTHONPATH": str(self.checkout), "XDG_CACHE_HOME": str(self._cache)}
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        done = subprocess.run([sys.executable, *words], cwd=self._work, env=environment, capture_output=True, text=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        if done.returncode:
-            raise SystemExit(f"{command} failed with {self.checkout}:\n{done.stderr}")
-        if command.startswith(ROUNDS):
-            return float(done.stdout)
-        return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+        usage = self.checkout.run(*words, cwd=self._work, variables={"XDG_CACHE_HOME": str(self._cache)})
+        return replace(usage, cpu_s=float(usage.output)) if command.startswith(ROUNDS) else usage
 
     def weights(self, file: str) -> bytes:
         """Return the weights in a file of the last series."""
@@ -141,12 +143,14 @@ class Version:
 
 
 def report(series: Series, versions: list[Version], turns: int) -> None:
-    """Print each version's times, their ratio, and whether the starting weights are equal."""
+    """Print each version's times and memory, their ratios, and whether the starting weights are equal."""
     turns += not series.is_cold  # The first may have to compile.
-    least_s = np.min([[version.cpu_s(series) for version in versions] for _ in range(turns)], axis=0)
-    for name, times_s in zip(series.commands, least_s.T, strict=True):
-        ratio = f"  ratio {times_s[0] / times_s[1]:.2f}" if len(versions) > 1 else ""
-        print(f"{name:34}{''.join(f'{seconds:8.2f}' for seconds in times_s)}{ratio}", flush=True)
+    least = np.min([[version.measure(series) for version in versions] for _ in range(turns)], axis=0)
+    times_s, peaks_mib = least.T
+    for name, cpu_s, peak_mib in zip(series.commands, times_s, peaks_mib, strict=True):
+        print(f"{name:34}{side_by_side(cpu_s, 2)}{side_by_side(peak_mib, 0)}", flush=True)
+    if series.is_relative:
+        print(f"{'  as a multiple of the first':34}{side_by_side(times_s[-1] / times_s[0], 2)}")
     if series.weights and len(versions) > 1:
         is_equal = len({version.weights(series.weights) for version in versions}) == 1
         print(f"  the starting weights {'have the same bits' if is_equal else 'DIFFER'}")
@@ -156,19 +160,23 @@ def main() -> None:
     """Measure the series that the arguments select."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("data", type=Path, nargs="?")
-    parser.add_argument("--beside", type=Path, help="a checkout of another version")
+    parser.add_argument("--beside", type=Checkout.at, help="a checkout of another version")
     parser.add_argument("--turns", type=int, default=3)
     parser.add_argument("--only", action="append", help="measure only the series with this word in a name")
     options = parser.parse_args()
-    if options.data is None:
-        print("skipped: name the folder DATA; see --help")
+    if options.data is None and not options.only:
+        print("skipped: name the folder DATA, or select a series with --only; see --help")
         return
-    checkouts = [HERE.parent, options.beside] if options.beside else [HERE.parent]
+    checkouts = [THIS, options.beside] if options.beside else [THIS]
     with tempfile.TemporaryDirectory() as scratch:
-        versions = [Version(path, Path(scratch, str(at)), options.data) for at, path in enumerate(checkouts)]
-        print("CPU seconds of", " and ".join(str(version.checkout) for version in versions))
+        versions = [Version(one, Path(scratch, str(at)), options.data) for at, one in enumerate(checkouts)]
+        print("CPU seconds, and then peak MiB, of", " and ".join(str(one.path) for one in checkouts))
         for series in SERIES:
-            if any(word in name for word in options.only or [""] for name in series.commands):
+            if not any(word in name for word in options.only or [""] for name in series.commands):
+                continue
+            if series.needs_data and options.data is None:
+                print("skipped: the series on gestures needs DATA")
+            else:
                 report(series, versions, options.turns)
 
 

@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-import simulation
+from workloads import WORKS
 
 from gossamer import twin_sim
 from gossamer.job import Job
@@ -42,8 +42,7 @@ def main() -> None:
     print("| merge | equal bits | time as rules, times hand-written | bytes of a node, hand-written | as rules |")
     print("|---|---|---|---|---|")
     for name, setting in PAIRS.items():
-        work = simulation.Work(name, ("policy.bits=8",))
-        jobs = [work.job(setting), work.job(f"policy.name={RULES}:{name}")]
+        jobs = [WORKS["W1"].job("policy.bits=8", change) for change in (setting, f"policy.name={RULES}:{name}")]
         by_hand, as_rules = map(min, zip(*([measure(job) for job in jobs] for _ in range(turns)), strict=True))
         sizes = " | ".join(f"{sum(node_parts(job.image, 'GS_LANES=1').values()):,}" for job in jobs)
         print(f"| {name} | {by_hand[1] == as_rules[1]} | {as_rules[0] / by_hand[0]:.2f} | {sizes} |")

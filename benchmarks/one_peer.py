@@ -19,13 +19,13 @@ import tempfile
 from pathlib import Path
 
 import rivals
-import simulation
+from rivals import export, gossamer_run
+from workloads import EXPERIMENT, WORKS
 
 from gossamer.job import Job
 
 HERE = Path(__file__).parent
 RULES = HERE.parent / "examples" / "rules" / "one_peer.py"
-WORK = simulation.Work("one peer", (f"policy.name={RULES}:OnePeer",))
 ROUNDS = 1000  # of ours, so that they take a second
 NODE_ROUNDS = 10_000  # what the seconds are told for: 100 rounds of 100 nodes
 NOT_COUNTED = ("perf_counter", "np.load", "print(", "no_torchvision", "import annotations")
@@ -33,7 +33,9 @@ NOT_COUNTED = ("perf_counter", "np.load", "print(", "no_torchvision", "import an
 
 def job(rounds: int) -> Job:
     """Return the work."""
-    return WORK.job(f"experiment.rounds={rounds}", f"experiment.eval_every={rounds}")
+    return WORKS["W1"].job(
+        f"policy.name={RULES}:OnePeer", f"experiment.rounds={rounds}", f"experiment.eval_every={rounds}"
+    )
 
 
 def lines(path: Path) -> int:
@@ -65,16 +67,16 @@ def main() -> None:
     parser.add_argument("--child", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.child:
-        print(json.dumps(simulation.measure(job(ROUNDS), "native")))
+        print(json.dumps(gossamer_run.measure(job(ROUNDS), "native")))
         return
     names = ("gossipy", "fluke")
     pythons = {name: python for name in names if (python := rivals.install(name, arguments.torch))}
-    written = {"gossamer": lines(RULES) + lines(simulation.EXPERIMENT)}
+    written = {"gossamer": lines(RULES) + lines(EXPERIMENT)}
     written |= {name: lines(rivals.SCRIPTS / f"{name}_run.py") for name in pythons}
     rates = dict.fromkeys(written, 0.0)
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder) / "work.npz"
-        rivals.write_work(job(ROUNDS), work)
+        export.write_work(job(ROUNDS), work)
         for _ in range(arguments.turns):
             rates["gossamer"] = max(rates["gossamer"], ours())
             for name, python in pythons.items():

@@ -1,170 +1,168 @@
-"""Time the simulator on whole-model exchange, beside batched JAX and PyTorch, other simulators and bare arithmetic.
+"""Time the simulator on 24 workloads of papers, beside batched JAX and PyTorch, other simulators or another version.
 
-Run: python benchmarks/simulation.py [--rivals [NAME ...]] [--python PYTHON] [--turns 3] [--big]
+Run: python benchmarks/simulation.py [WORKLOAD ...] [--rivals [NAME ...]] [--python PYTHON] [--beside OTHER_CHECKOUT]
 
-In each workload, 100 nodes with IID shards send their model to their four neighbours. docs/results/speed.md describes
-the workloads and has the results. All programs take turns on one core, each in a process of its own. A turn's result is
-the CPU time of its median round, and the best turn counts. The benchmark fails if a batched program does not reach
-Gossamer's accuracy.
+workloads.py defines the workloads, and docs/results/speed.md has the results. On each workload, the programs take turns
+on one core. A turn's result is the CPU time of its median round, and the best turn counts. JAX and PyTorch try several
+forms in the first turn, and repeat the fastest. The benchmark fails if any form strays from Gossamer's weights after
+two rounds or from its final accuracy, or if the other checkout's final weights have other bits.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 import os
-import resource
 import statistics
-import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
-import engines
 import rivals
+from checkouts import THIS, Checkout
+from rivals import export
+from rivals.forms import FORMS
+from workloads import EXPERIMENT, OTHER_SIZES, WORKS, Work
 
-from gossamer import models, twin_sim
 from gossamer.errors import GossamerError
-from gossamer.experiment import load_experiment
-from gossamer.job import Job
-from gossamer.native import FAST, shared_library
-from gossamer.spec.settings import Settings
 
-HERE = Path(__file__).parent
-EXPERIMENT = HERE / "simulation.toml"
-FLOOR_TIMES, FLOOR_TRIES = 1_000_000, 50
-NUMPY_ROUNDS = 5  # The numpy engine is slow, and has the native engine's bits, so its accuracy is not needed.
-ACCURACY_TOLERANCE = 0.005
-CONVOLUTION = '{{kind="conv",filters={},kernel=3,padding="same",activation="relu"}},{{kind="max_pool",size=2}}'
+Result = dict[str, Any]
+Turn = Callable[[Result | None], list[Result]]  # It takes the program's best result so far, and returns one per form.
 
-
-@dataclass(frozen=True)
-class Work:
-    """Describe a workload by what it changes of `simulation.toml`."""
-
-    name: str
-    changes: tuple[str, ...]
-
-    def job(self, *more: str) -> Job:
-        """Return what the simulator runs."""
-        return models.prepare(load_experiment(EXPERIMENT, [*self.changes, *more]))
+ACCURACY_TOLERANCE: Final = 0.01
+WEIGHTS_TOLERANCE: Final = 0.01  # A share of the distance that the weights have moved.
+OURS: Final = "Gossamer"
+BESIDE: Final = "other checkout"
+NUMPY: Final = "numpy"
+SIMULATOR_WORKS: Final = ("W1", "W2", "W3")  # The numpy engine and the other simulators run only these.
+ALL_WORKS: Final = WORKS | OTHER_SIZES
 
 
-WORKS = {
-    "W1": Work("digits 64-32-10", ()),
-    "W2": Work(
-        "mnist 784-12-10",
-        (
-            "data.set=mnist",
-            "model.layers=[784,12,10]",
-            "train.batch=50",
-            "train.local_steps=9",
-            "experiment.rounds=10",
-            "experiment.eval_every=10",
-        ),
-    ),
-    "W3": Work(
-        "mnist 784-128-10",
-        (
-            "data.set=mnist",
-            "model.layers=[784,128,10]",
-            "train.batch=50",
-            "train.local_steps=9",
-            "experiment.rounds=5",
-            "experiment.eval_every=5",
-        ),
-    ),
-    "CNN": Work(
-        "digits, two convolutions and a dense layer",
-        (
-            "model.input=[8,8,1]",
-            f'model.layers=[{CONVOLUTION.format(8)},{CONVOLUTION.format(16)},{{kind="dense",width=10}}]',
-            "model.init=he",
-        ),
-    ),
-}
+class Programs:
+    """The programs to compare. Gossamer, JAX and PyTorch each run all workloads in one process."""
+
+    def __init__(self, stack: ExitStack, pythons: Mapping[str, Path], beside: Checkout | None, all_forms: bool) -> None:
+        checkouts = {OURS: THIS, BESIDE: beside} if beside else {OURS: THIS}
+        self.labels = [*checkouts, *pythons]
+        self._pythons = pythons
+        self._forms = {} if all_forms else FORMS
+        servers = {label: rivals.server("gossamer", one.python, one.environment) for label, one in checkouts.items()}
+        servers |= {label: rivals.server(label, pythons[label]) for label in rivals.BATCHED if label in pythons}
+        self._ask = {label: stack.enter_context(server) for label, server in servers.items()}
+
+    def turns(self, name: str, work: Work, folder: Path) -> dict[str, Turn]:
+        """Write the workload's files into `folder`, and return a turn of each program that can run it."""
+        job, plain, batched = work.job(), folder / "plain.npz", folder / "batched.npz"
+
+        def gossamer(label: str, engine: str, *overrides: str) -> Turn:
+            request = {"experiment": str(EXPERIMENT), "overrides": [*work.overrides(), *overrides], "engine": engine}
+            return lambda _: [self._ask[label](**request)]
+
+        def framework(label: str) -> Turn:
+            if not batched.exists():
+                export.write_batched_work(job, work.merge, work.mu, batched)
+            forms = self._forms.get(name, ())
+            return lambda best: self._ask[label](work=str(batched), forms=[best["form"]] if best else forms)
+
+        def simulator(label: str) -> Turn:
+            export.write_work(job, plain)
+            return lambda _: [found] if (found := rivals.measure(label, self._pythons[label], plain)) else []
+
+        turns = {}
+        for label in self.labels:
+            if label in (OURS, BESIDE):
+                turns[label] = gossamer(label, "native")
+            elif label in rivals.BATCHED:
+                turns[label] = framework(label)
+            elif name in SIMULATOR_WORKS:
+                few_rounds = f"experiment.rounds={export.ROUNDS}"
+                turns[label] = gossamer(OURS, NUMPY, few_rounds) if label == NUMPY else simulator(label)
+        return turns
 
 
-def operations(job: Job) -> int:
-    """Count the floating-point operations of a node's local steps: products, their sums, and the descent."""
-    settings = Settings.from_words(job.config)
-    each_sample = 0
-    for block in settings.model.blocks:
-        output = settings.model.shapes[block.layer + 1]
-        products = block.weights * output.height * output.width
-        each_sample += (4 if block.layer == 0 else 6) * products  # The gradient by the features is not needed.
-    return settings.local_steps * (settings.batch * each_sample + 2 * settings.model.parameters)
+def node_round_us(result: Result) -> float:
+    """Return the CPU time of a node-round, or its wall time for a simulator that reports nothing else."""
+    return 1e6 / float(result["cpu_rate"] if "cpu_rate" in result else result["rate"])
 
 
-def arithmetic_rate() -> float:
-    """Measure the floating-point operations a second that one core reaches without fused ones."""
-    declared = "float floor_run(uint32_t, float); uint64_t floor_operations(uint32_t);"
-    _, library = shared_library("floor", [HERE / "floor.c"], declared, FAST)
-    seconds = []
-    for _ in range(FLOOR_TRIES):
-        begun = time.perf_counter()
-        library.floor_run(FLOOR_TIMES, 1e-6)
-        seconds.append(time.perf_counter() - begun)
-    return float(library.floor_operations(FLOOR_TIMES)) / min(seconds)
+def take_turns(turns: Mapping[str, Turn], count: int) -> dict[str, list[Result]]:
+    """Return all results of each program that has any, the fastest first."""
+    results: dict[str, list[Result]] = {label: [] for label in turns}
+    for _ in range(count):
+        for label, found in results.items():
+            found += turns[label](found[0] if found else None)
+            found.sort(key=node_round_us)
+    return {label: found for label, found in results.items() if found}
 
 
-def measure(job: Job, engine: str, threads: int | None = None) -> dict[str, float]:
-    """Run a job. Return its node-rounds per second, seconds, peak memory in MiB and mean accuracy.
-
-    `cpu_rate` is the node-rounds per CPU second of the median round.
-    """
-    head = job.experiment.experiment
-    cpu_s = []
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        twin_sim.open_place(job, "sim", engine, Path(folder), threads) as place,
-    ):
-        place.start(0)
-        begun = time.perf_counter()
-        for number in range(head.rounds):
-            used_s = time.process_time()
-            rows = place.round(number)
-            cpu_s.append(time.process_time() - used_s)
-        seconds = time.perf_counter() - begun
-    right = sum(row["test_correct"] / row["test_count"] for row in rows) / head.nodes
-    peak_mib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
-    done = head.nodes * head.rounds
-    return {
-        "rate": done / seconds,
-        "cpu_rate": head.nodes / statistics.median(cpu_s),
-        "seconds": seconds,
-        "peak_mib": peak_mib,
-        "accuracy": right,
-    }
+def differences(results: Mapping[str, list[Result]]) -> Iterator[str]:
+    """Say which programs did not compute what Gossamer did."""
+    ours = results[OURS][0]
+    if BESIDE in results and results[BESIDE][0]["checksum"] != ours["checksum"]:
+        yield "the other checkout's weights have other bits"
+    for label in rivals.BATCHED:
+        for form, result in {result["form"]: result for result in results.get(label, ())}.items():
+            if not result["deviation"] <= WEIGHTS_TOLERANCE:
+                yield f"the weights of {label} ({form}) deviate by {result['deviation']:.2%}"
+            if not abs(result["accuracy"] - ours["accuracy"]) <= ACCURACY_TOLERANCE:
+                yield f"{label} ({form}) reaches {result['accuracy']:.2%} instead of {ours['accuracy']:.2%}"
 
 
-def child(work: str, engine: str, nodes: str, rounds: str) -> dict[str, float]:
-    """Measure a workload, or, given nodes and rounds, the like of it with made-up samples."""
-    if work in WORKS and nodes == "-":
-        shorter = [f"experiment.{key}={NUMPY_ROUNDS}" for key in ("rounds", "eval_every")] if engine == "numpy" else []
-        return measure(WORKS[work].job(*shorter), engine, threads=1)
-    if work in WORKS:
-        tests = (f"experiment.eval_every={rounds}",)
-        return measure(engines.job_of(int(nodes), int(rounds), EXPERIMENT, tests), engine)
-    return measure(engines.job_of(int(nodes), int(rounds)), engine)
+class Table:
+    """Print a Markdown row for each workload, and then a summary."""
 
+    def __init__(self, labels: list[str]) -> None:
+        self._labels = labels
+        self._frameworks = [label for label in labels if label in rivals.BATCHED]
+        groups = {"faster framework": self._frameworks, BESIDE: [BESIDE] if BESIDE in labels else []}
+        self._compared = {title: group for title, group in groups.items() if group}
+        self._ratios: dict[str, dict[str, float]] = {title: {} for title in self._compared}
+        self._versions: dict[str, str] = {}
+        self._deviations: list[float] = []
+        ratios = [f"{title} / {OURS}" for title in self._compared]
+        accuracy = f"accuracy, % ({', '.join([OURS, *self._frameworks])})"
+        titles = ["workload", "model and method", "nodes, batch, steps", *labels, *ratios, accuracy]
+        print("CPU microseconds per node-round\n")
+        self._print(titles)
+        print("|---" * len(titles) + "|")
 
-def in_process(work: str, engine: str, nodes: int | None = None, rounds: int | None = None) -> dict[str, float]:
-    """Measure in a process of its own."""
-    size = [str(number) if number else "-" for number in (nodes, rounds)]
-    command = [sys.executable, __file__, "--child", work, engine, *size]
-    result: dict[str, float] = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
-    return result
+    def add(self, name: str, work: Work, results: Mapping[str, list[Result]]) -> None:
+        """Print the best results of a workload."""
+        best = {label: found[0] for label, found in results.items()}
+        self._versions |= {label: result["version"] for label, result in best.items() if "version" in result}
+        self._deviations += [result["deviation"] for result in best.values() if "deviation" in result]
+        cells = [name, work.description, f"{work.nodes:,}, {work.batch}, {work.steps}"]
+        cells += [self._time(best[label]) if label in best else "-" for label in self._labels]
+        for title, labels in self._compared.items():
+            if times_us := [node_round_us(best[label]) for label in labels if label in best]:
+                self._ratios[title][name] = min(times_us) / node_round_us(best[OURS])
+            cells.append(f"{self._ratios[title][name]:.2f}" if times_us else "-")
+        accuracies = (f"{100 * best[one]['accuracy']:.1f}" if one in best else "-" for one in (OURS, *self._frameworks))
+        self._print([*cells, ", ".join(accuracies)])
 
+    def finish(self) -> None:
+        """Print the geometric means and the versions."""
+        print()
+        for title, ratios in self._ratios.items():
+            if ratios:
+                ranked = [f"{ratios[name]:.2f} ({name})" for name in sorted(ratios, key=ratios.__getitem__)]
+                mean = statistics.geometric_mean(ratios.values())
+                print(f"{title} / {OURS}: geometric mean {mean:.2f} of {len(ratios)}, from {ranked[0]} to {ranked[-1]}")
+        if self._deviations:
+            print(f"greatest deviation of a framework's weights: {max(self._deviations):.3%}")
+        print("versions:", ", ".join(f"{label} {version}" for label, version in self._versions.items()))
 
-def rate_of(result: dict[str, Any]) -> float:
-    """Return node-rounds per CPU second, or per second for a simulator that reports nothing else."""
-    return float(result["cpu_rate"] if "cpu_rate" in result else result["rate"])
+    @staticmethod
+    def _time(result: Result) -> str:
+        time_us = node_round_us(result)
+        text = f"{time_us:.1f}" if time_us < 100 else f"{time_us:,.0f}"
+        return f"{text} ({result['form']})" if "form" in result else text
+
+    @staticmethod
+    def _print(cells: list[str]) -> None:
+        print(f"| {' | '.join(cells)} |", flush=True)
 
 
 @contextmanager
@@ -182,89 +180,51 @@ def one_core() -> Iterator[None]:
         os.sched_setaffinity(0, cores)
 
 
-def best_turns(name: str, job: Job, turns: int, others: dict[str, Path]) -> dict[str, dict[str, Any]]:
-    """Return each program's best turn. A batched program tries all its forms in the first turn only."""
-    best: dict[str, dict[str, Any]] = {}
-    with tempfile.TemporaryDirectory() as folder:
-        plain, batched = Path(folder, "plain.npz"), Path(folder, "batched.npz")
-        rivals.write_work(job, plain)
-        rivals.write_batched_work(job, batched)
-        for _ in range(turns):
-            turn: dict[str, dict[str, Any] | None] = {"floor": {"cpu_rate": arithmetic_rate() / operations(job)}}
-            turn |= {engine: in_process(name, engine) for engine in ("numpy", "native")}
-            for other, python in others.items():
-                if other in rivals.BATCHED:
-                    turn[other] = rivals.measure(other, python, batched, best.get(other, {}).get("form"))
-                elif Settings.from_words(job.config).model.is_perceptron:
-                    turn[other] = rivals.measure(other, python, plain)
-            for label, result in turn.items():
-                if result and (label not in best or rate_of(result) > rate_of(best[label])):
-                    best[label] = result
-    return best
-
-
-def compare(turns: int, others: dict[str, Path]) -> list[str]:
-    """Print a table for each workload, and return where accuracies differ. `others` are the rivals' interpreters."""
-    differences = []
-    for name, work in WORKS.items():
-        try:
-            job = work.job()
-        except GossamerError as error:  # of data that are not installed
-            print(f"\n{name}: {work.name}: left out: {error}")
-            continue
-        best = best_turns(name, job, turns, others)
-        native = best["native"]
-        print(f"\n{name}: {work.name}")
-        print(f"{'':18}{'node-rounds/s':>14}{'native / it':>13}{'accuracy':>10}")
-        for label, result in best.items():
-            line = f"{label:18}{rate_of(result):14,.0f}{rate_of(native) / rate_of(result):13.2f}"
-            if label == "native" or label in rivals.BATCHED:
-                line += f"{result['accuracy']:10.2%}"
-            if label in rivals.BATCHED:
-                line += f"  version {result['version']}; {result['form']}"
-                if abs(result["accuracy"] - native["accuracy"]) > ACCURACY_TOLERANCE:
-                    differences.append(f"{label} on {name}")
-            print(line, flush=True)
-    return differences
-
-
-def scale() -> None:
-    """Print how time and memory grow with the nodes: of W1, and of the digits example, which tests every round."""
-    for work in ("W1", "gist"):
-        print(f"\n{work + ' by nodes':24}{'node-rounds/s':>14}{'time, x 100':>12}{'peak MiB':>10}")
-        first = None
-        for nodes in (100, 300, 1000, 3000, 5000):
-            turns = [in_process(work, "native", nodes, max(60, 60_000 // nodes)) for _ in range(3)]
-            found = max(turns, key=lambda turn: turn["rate"])
-            first = first or found["rate"]
-            print(f"{nodes:24}{found['rate']:14,.0f}{first / found['rate']:12.2f}{found['peak_mib']:10.0f}", flush=True)
-    found = in_process("gist", "native", 1000, 200)
-    print(f"\ngist, 1,000 nodes, 200 rounds: {found['seconds']:.0f} s, {found['peak_mib']:.0f} MiB")
+def compare(programs: Programs, names: list[str], turns: int, lists_forms: bool) -> list[str]:
+    """Print the table, and return the differences between the programs' results."""
+    table, notes, found = Table(programs.labels), [], []
+    for name in names:
+        with tempfile.TemporaryDirectory() as folder:
+            try:
+                results = take_turns(programs.turns(name, ALL_WORKS[name], Path(folder)), turns)
+            except GossamerError as error:  # The data are not installed.
+                notes.append(f"{name} is left out: {error}")
+                continue
+        table.add(name, ALL_WORKS[name], results)
+        found += [f"{name}: {difference}" for difference in differences(results)]
+        if lists_forms:
+            tried = [result for label in rivals.BATCHED for result in results.get(label, ())]
+            notes.append(f"{name}: " + ", ".join(f"{one['form']}: {node_round_us(one):,.0f}" for one in tried))
+    table.finish()
+    for note in notes:
+        print(note)
+    return found
 
 
 def main() -> None:
-    """Print the tables."""
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
+    """Compare the programs that the arguments select."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("works", nargs="*", choices=list(ALL_WORKS), metavar="WORKLOAD", help="any of %(choices)s")
     parser.add_argument("--turns", type=int, default=3)
     parser.add_argument(
-        "--rivals", nargs="*", choices=list(rivals.PACKAGES), help="also install and run these, or all: 1 GB each"
+        "--rivals", nargs="*", choices=[*rivals.PACKAGES, NUMPY], help="also install and run these, or all: 1 GB each"
     )
     parser.add_argument("--python", type=Path, help="an interpreter that has the rivals, so that none is installed")
-    parser.add_argument("--torch", default="torch", help="PyTorch as pip wants it, such as torch==2.13.0+cpu")
-    parser.add_argument("--big", action="store_true", help="up to 5,000 nodes, too, and 1,000 nodes for 200 rounds")
-    parser.add_argument("--child", nargs=4, help=argparse.SUPPRESS)
+    parser.add_argument("--torch", default="torch", help="PyTorch as pip wants it, such as torch==2.16.0+cpu")
+    parser.add_argument("--beside", type=Checkout.at, help="a checkout of another version")
+    parser.add_argument("--all-forms", action="store_true", help="try every form of JAX and PyTorch, and list them")
     arguments = parser.parse_args()
-    if arguments.child:
-        print(json.dumps(child(*arguments.child)))
-        return
-    wanted = [] if arguments.rivals is None else arguments.rivals or list(rivals.PACKAGES)
-    pythons = {name: arguments.python or rivals.install(name, arguments.torch) for name in wanted}
-    with one_core():
-        differences = compare(arguments.turns, {name: python for name, python in pythons.items() if python})
-    if arguments.big:
-        scale()
-    if differences:
-        raise SystemExit(f"the accuracy of {', '.join(differences)} is not Gossamer's, so the rates cannot be compared")
+    wanted = [] if arguments.rivals is None else arguments.rivals or [*rivals.PACKAGES, NUMPY]
+    pythons = {
+        name: Path(sys.executable) if name == NUMPY else arguments.python or rivals.install(name, arguments.torch)
+        for name in wanted
+    }
+    with one_core(), ExitStack() as stack:
+        installed = {name: python for name, python in pythons.items() if python}
+        programs = Programs(stack, installed, arguments.beside, arguments.all_forms)
+        found = compare(programs, arguments.works or list(WORKS), arguments.turns, arguments.all_forms)
+    if found:
+        raise SystemExit("\n".join(["The times cannot be compared, because the results differ.", *found]))
 
 
 if __name__ == "__main__":
