@@ -111,8 +111,9 @@ bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, bo
         return outputs + once / (float)batches < across;
     }
     const float with = outputs + transposed_gradient_cost(dense, density) + 2.0f * once / (float)batches;
-    return with < (outputs + once < across ? outputs + once : across) +
-                      masked_cost(dense->outputs, dense->samples, 0.5f, dense->x.width);
+    const float reading = 2.0f * transposing_cost(dense->samples, dense->x.width); /* to convert bytes to floats */
+    const float gradient = masked_cost(dense->outputs, dense->samples, 0.5f, dense->x.width); /* behind a ReLU */
+    return with < reading + (outputs + once < across ? outputs + once : across) + gradient;
 }
 
 /* --- the transposed weights ------------------------------------------------------------------------------------- */
