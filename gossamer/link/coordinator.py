@@ -115,7 +115,8 @@ class Coordinator:
         self._told: dict[int, NDArray[np.uint16]] = {}  # the peers that a node knows of
         self._shard_bytes: dict[int, int] = {}  # by node that has its shard
         self._server = Server(settings, self._dialogue.key) if settings.policy is PolicyKind.FEDAVG else None
-        self._crcs = _initial_crcs(settings, job)  # as absent nodes repeat them
+        # The last CRCs of each node, which its rows repeat while it is absent. They are -1 until it has reported.
+        self._crcs = np.full((settings.nodes, 1 + len(settings.model.tensors)), -1, np.int64)
         self._kept_metrics = metrics_of(job.experiment)
         self._committed = 0  # A node that is lost now is absent from this round on.
         self._new_exchange = partial(Exchange, settings, self._dialogue, window_frames, clock_s, say)
@@ -588,14 +589,22 @@ class Coordinator:
             for name, word in SCORES.items():
                 row[name] = np.nan if report is None else float(np.uint32(row[word]).view(np.float32))
                 row[word] = 0
+        if self._crcs[node, 0] < 0:
+            self._fill_crcs()
         row["node"], row["frames_lost"] = node, lost
         row["weights_crc"], *row["tensor_crcs"] = self._crcs[node].tolist()
         return row  # type: ignore[return-value]
+
+    def _fill_crcs(self) -> None:
+        """Give the nodes that have not reported the CRCs of their first weights, which take long to draw."""
+        if (silent := self._crcs[:, 0] < 0).any():
+            self._crcs[silent] = _initial_crcs(self._settings, self._job)[silent]
 
     # --- what a later run needs --------------------------------------------------------------------------------------
 
     def crcs(self) -> list[Crcs]:
         """Return what rows of absent nodes repeat."""
+        self._fill_crcs()
         return [(crc, tensors) for crc, *tensors in self._crcs.tolist()]
 
     def restore_crcs(self, crcs: Iterable[Crcs]) -> None:
