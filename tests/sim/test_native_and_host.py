@@ -17,6 +17,7 @@ from gossamer import native, twin_sim
 from gossamer.errors import CoreError, GossamerError, RunError
 from gossamer.link import line_place
 from gossamer.link.processes import NodeProcess
+from gossamer.twin_sim import native_nodes
 from gossamer.twin_sim.host import HostPlace
 from gossamer.twin_sim.native import NativePlace
 from tests.conformance.test_equal import combination, first_difference, prepare, run
@@ -193,11 +194,27 @@ def test_there_are_no_more_threads_than_processors_we_may_use(
 ) -> None:
     """Containers and jobs of a cluster often have two of 64, and threads that share one keep it from each other."""
     monkeypatch.setattr(os, "cpu_count", lambda: 64)
+    monkeypatch.setattr(native_nodes, "_ALONE_S", 0)
     before = threading.active_count()
     with twin_sim.open_place(small_job(tmp_path), "sim", engine, tmp_path) as place:
         place.start(0)
         place.round(0)
         assert threading.active_count() - before <= len(os.sched_getaffinity(0))
+
+
+@pytest.mark.parametrize(("alone_s", "threads", "is_helped"), [(60, None, False), (1e-9, None, True), (60, 2, True)])
+def test_default_threads_join_only_after_some_work(alone_s, threads, is_helped, tmp_path, monkeypatch) -> None:
+    helpers = []
+    monkeypatch.setattr(native_nodes, "processors", lambda: 2)
+    monkeypatch.setattr(native_nodes, "_ALONE_S", alone_s)
+    monkeypatch.setattr(
+        native_nodes.NativeNodes, "_help", lambda self: helpers.append(self._lib.gs_native_help(self._desk))
+    )
+    with NativePlace(small_job(tmp_path), tmp_path, threads) as place:
+        place.start(0)
+        place.round(0)
+        place._nodes._pool.shutdown()
+    assert bool(helpers) == is_helped
 
 
 def test_native_continues_from_what_was_saved_not_from_what_ran(tmp_path: Path) -> None:
