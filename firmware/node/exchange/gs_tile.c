@@ -2,6 +2,8 @@
 
 #if GS_LANES > 1
 
+#define CACHE_LINE_BYTES 64u
+
 static void read_next_run(const gs_node_t *node, gs_tile_source_t *source)
 {
     source->values = gs_reader_run(node, &source->reader, &source->run, source->buffer);
@@ -14,8 +16,18 @@ void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *sou
     read_next_run(node, source);
 }
 
-bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width, const float *gaps,
-                  float *row)
+/* Ask the cache for the values of the next tile, so that they arrive while this one is worked on. */
+static void expect_next_tile(const gs_node_t *node, const gs_reader_t *reader)
+{
+    const uint32_t bits = node->config.bits;
+    const uintptr_t next = (uintptr_t)reader->segment.values + (size_t)reader->done * bits / 8;
+    for (uint32_t byte = 0; byte < GS_TILE * bits / 8; byte += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const void *)(next + byte));
+    }
+}
+
+uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width,
+                      const float *gaps, float *row)
 {
     const gs_run_t *run = &source->run;
     uint32_t next = first;
@@ -30,9 +42,11 @@ bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t firs
         }
     }
     if (next == first + width) {
-        return true;
+        expect_next_tile(node, &source->reader);
+        return width;
     }
     memcpy(row + (next - first), gaps + (next - first), (first + width - next) * sizeof *row);
+    uint32_t found = next - first;
     for (; source->values; read_next_run(node, source)) {
         const float *values = source->values;
         uint32_t taken = source->taken;
@@ -40,6 +54,7 @@ bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t firs
             if (c >= next) {
                 row[c - first] = values[taken];
                 next = c + 1;
+                ++found;
             }
         }
         if (taken < run->count) {
@@ -47,7 +62,7 @@ bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t firs
             break;
         }
     }
-    return next > first;
+    return found;
 }
 
 #endif

@@ -22,10 +22,10 @@ typedef struct {
 void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *source);
 
 /* Write the message's values at `width` coordinates from `first` on to `row`, and those of gaps[width] where it has none.
-   Returns whether it has any. Tiles must be read in their order. A liar's slices may overlap, so a value counts only if its
+   Returns how many it has. Tiles must be read in their order. A liar's slices may overlap, so a value counts only if its
    coordinate is above all earlier ones. */
-bool gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width, const float *gaps,
-                  float *row);
+uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width,
+                      const float *gaps, float *row);
 
 #endif
 

@@ -11,7 +11,10 @@
 typedef struct {
     gs_tile_row_t *sorted; /* Each column ascends. */
     uint32_t rows;
-    uint32_t counts[GS_TILE]; /* the values in each column */
+    uint32_t rows_max;        /* Greater values would be trimmed anyway. */
+    uint32_t full;            /* the rows that have a value in every column, with the node's own */
+    uint32_t partial;         /* the other rows */
+    uint32_t others[GS_TILE]; /* their values in each column */
 } tile_t;
 
 size_t gs_median_lanes_bytes(const gs_config_t *config)
@@ -23,13 +26,15 @@ size_t gs_median_lanes_bytes(const gs_config_t *config)
    their order, and a NaN of the node's own in the first row. */
 static void insert_row(tile_t *tile, const float *restrict row)
 {
-    float *restrict last = tile->sorted[tile->rows];
-    const float *restrict before_last = tile->sorted[tile->rows - 1];
-    for (uint32_t i = 0; i < GS_TILE; ++i) {
-        last[i] = before_last[i] > row[i] ? before_last[i] : row[i];
-        tile->counts[i] += row[i] < ABSENT;
+    const uint32_t rows = tile->rows;
+    if (rows < tile->rows_max) {
+        float *restrict last = tile->sorted[tile->rows++];
+        const float *restrict before = tile->sorted[rows - 1];
+        for (uint32_t i = 0; i < GS_TILE; ++i) {
+            last[i] = before[i] > row[i] ? before[i] : row[i];
+        }
     }
-    for (uint32_t r = tile->rows++ - 1; r > 0; --r) {
+    for (uint32_t r = rows - 1; r > 0; --r) {
         float *restrict own = tile->sorted[r];
         const float *restrict before = tile->sorted[r - 1];
         for (uint32_t i = 0; i < GS_TILE; ++i) {
@@ -43,32 +48,47 @@ static void insert_row(tile_t *tile, const float *restrict row)
     }
 }
 
-/* Write the mean of each column without its `trim` least and greatest values, but of at least its middle ones. A median is
-   such a mean, except that its sum starts from -0, which changes no value that is added to it. */
-static void average_middle(const tile_t *tile, uint32_t trim, float zero, float *restrict means)
+static void count_row(tile_t *tile, const float *restrict row, bool is_full)
 {
-    uint32_t cuts[GS_TILE];
-    uint32_t ends[GS_TILE];
-    uint32_t lowest = UINT32_MAX;
-    uint32_t highest = 0;
+    if (is_full) {
+        ++tile->full;
+        return;
+    }
+    const uint32_t kept = tile->partial++ ? UINT32_MAX : 0;
     for (uint32_t i = 0; i < GS_TILE; ++i) {
-        cuts[i] = gs_min_u32(trim, (tile->counts[i] - 1) / 2);
-        ends[i] = tile->counts[i] - cuts[i];
-        lowest = gs_min_u32(lowest, cuts[i]);
-        highest = ends[i] > highest ? ends[i] : highest;
+        tile->others[i] = (tile->others[i] & kept) + (row[i] < ABSENT);
+    }
+}
+
+/* The number of values that are trimmed from each end of a column. At least the middle ones stay. */
+static inline uint32_t cut_of(uint32_t trim, uint32_t count)
+{
+    return gs_min_u32(trim, (count - 1) / 2);
+}
+
+/* Write each column's trimmed mean, whose sum starts from `zero`. Without partial rows, all columns are cut alike. */
+GS_INLINE void average_columns(const tile_t *tile, const bool has_partial, uint32_t trim, float zero,
+                               float *restrict means)
+{
+    const uint32_t full = tile->full;
+    const uint32_t most = full + tile->partial;
+    for (uint32_t i = 0; i < GS_TILE; ++i) {
         means[i] = zero;
     }
-    for (uint32_t r = lowest; r < highest; ++r) {
+    for (uint32_t r = cut_of(trim, full); r < most - cut_of(trim, most); ++r) {
         const float *restrict row = tile->sorted[r];
         for (uint32_t i = 0; i < GS_TILE; ++i) {
+            const uint32_t count = full + (has_partial ? tile->others[i] : 0);
+            const uint32_t cut = cut_of(trim, count);
             const float sum = means[i] + row[i];
-            means[i] = r - cuts[i] < ends[i] - cuts[i] ? sum : means[i];
+            means[i] = !has_partial || r - cut < count - 2 * cut ? sum : means[i];
         }
     }
     for (uint32_t i = 0; i < GS_TILE; ++i) {
-        const float mean = means[i] / (float)(int32_t)(ends[i] - cuts[i]);
+        const uint32_t count = full + (has_partial ? tile->others[i] : 0);
+        const float mean = means[i] / (float)(int32_t)(count - 2 * cut_of(trim, count));
         const float alone = tile->sorted[0][i];
-        means[i] = tile->counts[i] > 1 ? mean : alone;
+        means[i] = count > 1 ? mean : alone;
     }
 }
 
@@ -76,8 +96,11 @@ void gs_median_lanes_merge(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
     const uint32_t waiting = node->state->fifo_count;
-    const bool is_median = config->robust == GS_ROBUST_MEDIAN;
-    tile_t tile = {.sorted = (gs_tile_row_t *)(void *)node->robust};
+    /* A median is a mean with all but the middle trimmed. Its sum starts from -0, which changes nothing that is added. */
+    const uint32_t trim = config->robust == GS_ROBUST_MEDIAN ? UINT32_MAX : config->trim;
+    const float zero = config->robust == GS_ROBUST_MEDIAN ? -0.0f : 0.0f;
+    tile_t tile = {.sorted = (gs_tile_row_t *)(void *)node->robust,
+                   .rows_max = waiting + 1 - cut_of(trim, waiting + 1)};
     gs_tile_source_t *sources = (gs_tile_source_t *)(void *)(tile.sorted + config->fifo + 1);
     for (uint32_t m = 0; m < waiting; ++m) {
         gs_tile_open(node, m, &sources[m]);
@@ -90,17 +113,21 @@ void gs_median_lanes_merge(gs_node_t *node)
     memset(tile.sorted[0], 0, sizeof row);
     for (uint32_t first = 0; first < config->model.parameters; first += GS_TILE) {
         const uint32_t width = gs_min_u32(GS_TILE, config->model.parameters - first);
-        tile.rows = 1;
         memcpy(tile.sorted[0], node->w + first, width * sizeof *row);
-        for (uint32_t i = 0; i < GS_TILE; ++i) {
-            tile.counts[i] = 1;
-        }
+        tile.rows = tile.full = 1;
+        tile.partial = 0;
         for (uint32_t m = 0; m < waiting; ++m) {
-            if (gs_tile_read(node, &sources[m], first, width, absent, row)) {
+            const uint32_t found = gs_tile_read(node, &sources[m], first, width, absent, row);
+            if (found > 0) {
+                count_row(&tile, row, found == width);
                 insert_row(&tile, row);
             }
         }
-        average_middle(&tile, is_median ? UINT32_MAX : config->trim, is_median ? -0.0f : 0.0f, row);
+        if (tile.partial) {
+            average_columns(&tile, true, trim, zero, row);
+        } else {
+            average_columns(&tile, false, trim, zero, row);
+        }
         memcpy(node->start + first, row, width * sizeof *row);
     }
 }
