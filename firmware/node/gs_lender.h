@@ -38,7 +38,8 @@ struct gs_lender {
 
 /* This lies directly ahead of the payload of a lent message. */
 typedef struct {
-    uint32_t list_back; /* The message's list of units begins so many bytes ahead of the payload; 0 if it has none. */
+    uint32_t list_back; /* The message's list of units begins so many bytes ahead of the payload. */
+    uint32_t listed;    /* Its length; 0 if the message has none. */
 } gs_loan_t;
 
 /* Whether a node is a lender whose callbacks the core uses. Builds without vectors have the chip's code, which does not. */

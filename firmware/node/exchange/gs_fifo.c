@@ -264,6 +264,14 @@ void gs_fifo_read(const gs_node_t *node, uint32_t number, gs_reader_t *reader)
 {
     const uint32_t place = place_of(node, number);
     gs_reader_open(node, reader, message_at(node, place), node->fifo_lens[place]);
+#if GS_LANES > 1
+    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
+    if (lent) {
+        gs_loan_t loan;
+        memcpy(&loan, lent - sizeof loan, sizeof loan);
+        gs_reader_borrow(node, reader, (const uint32_t *)(const void *)(lent - loan.list_back), loan.listed);
+    }
+#endif
 }
 
 bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment, gs_segment_t *slice)
@@ -289,15 +297,5 @@ const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t 
     const uint32_t place = place_of(node, number);
     *len = node->fifo_lens[place];
     return message_at(node, place);
-}
-
-const uint32_t *gs_fifo_lent_list(const gs_node_t *node, uint32_t number)
-{
-    const uint8_t *payload = node->port.lent ? node->port.lent[place_of(node, number)] : NULL;
-    gs_loan_t loan = {0};
-    if (payload) {
-        memcpy(&loan, payload - sizeof loan, sizeof loan);
-    }
-    return loan.list_back ? (const uint32_t *)(const void *)(payload - loan.list_back) : NULL;
 }
 #endif

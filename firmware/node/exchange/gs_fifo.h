@@ -46,9 +46,6 @@ bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment
 #if GS_LANES > 1
 /* Return that message's bytes, and set *len to their number. */
 const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len);
-
-/* Return the coordinates of all its values, if its sender lent it together with them; otherwise NULL. */
-const uint32_t *gs_fifo_lent_list(const gs_node_t *node, uint32_t number);
 #endif
 
 /* Let waiting message `from` take the place of an earlier one, or its own. */

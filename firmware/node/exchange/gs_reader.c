@@ -2,6 +2,19 @@
 
 #include "../nn/simd/gs_lanes.h"
 
+#if GS_LANES > 1
+void gs_reader_borrow(const gs_node_t *node, gs_reader_t *reader, const uint32_t *list, uint32_t listed)
+{
+    /* A wide statistic takes several fields, so then the fields do not tell how many values a slice has. */
+    if (listed > 0 && !gs_slice_has_statistics(&node->config)) {
+        const uint32_t count = gs_min_u32(listed, reader->segment.fields);
+        gs_walk_list(&reader->walk, &node->config.model, GS_UNIT_PARAMETER, list, count);
+        reader->list = list + count;
+        reader->listed = listed - count;
+    }
+}
+#endif
+
 /* Move on to the next slice that has arrived; returns false if there is none. */
 static bool next_slice(const gs_node_t *node, gs_reader_t *reader)
 {
@@ -12,6 +25,12 @@ static bool next_slice(const gs_node_t *node, gs_reader_t *reader)
         reader->rest_bytes -= len;
         if (is_found) {
             reader->done = 0;
+#if GS_LANES > 1
+            if (reader->listed > 0) {
+                gs_reader_borrow(node, reader, reader->list, reader->listed);
+                return true;
+            }
+#endif
             gs_slice_walk(node, &reader->segment, &reader->walk);
             return true;
         }
@@ -25,6 +44,9 @@ void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *m
     reader->rest_bytes = gs_config_has_slices(&node->config) ? (uint32_t)len : 0;
     reader->done = 0;
     reader->statistics = (gs_statistics_t){0};
+#if GS_LANES > 1
+    reader->listed = 0;
+#endif
     if (!next_slice(node, reader)) {
         (void)gs_segment_parse(node, message, len, &reader->segment);
         gs_segment_walk(node, &reader->segment, &reader->walk);

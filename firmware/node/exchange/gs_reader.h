@@ -13,10 +13,20 @@ typedef struct {
     gs_segment_t segment;
     gs_walk_t walk;
     gs_statistics_t statistics;
+#if GS_LANES > 1
+    const uint32_t *list; /* the borrowed coordinates of the slices that follow */
+    uint32_t listed;
+#endif
 } gs_reader_t;
 
 /* Begin with a message whose header has been checked, and that has at least one slice if it has slices. */
 void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *message, size_t len);
+
+#if GS_LANES > 1
+/* Let a reader that was just opened take the coordinates of all values from its sender's list, instead of decoding the
+   index. An empty list changes nothing. */
+void gs_reader_borrow(const gs_node_t *node, gs_reader_t *reader, const uint32_t *list, uint32_t listed);
+#endif
 
 /* Take the next coordinates. Returns their values, which may be in `buffer`, or NULL if none are left. */
 const float *gs_reader_run(const gs_node_t *node, gs_reader_t *reader, gs_run_t *run, float buffer[GS_RUN]);

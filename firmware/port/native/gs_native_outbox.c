@@ -18,7 +18,7 @@ static void make_room(gs_native_t *native, const uint32_t *list, uint32_t listed
         memcpy(payloads->bytes + list_at, list, list_bytes);
     }
     native->node.message = payloads->bytes + at;
-    const gs_loan_t loan = {.list_back = listed ? (uint32_t)(at - list_at) : 0};
+    const gs_loan_t loan = {.list_back = (uint32_t)(at - list_at), .listed = (uint32_t)listed};
     memcpy(native->node.message - sizeof loan, &loan, sizeof loan);
 }
 
