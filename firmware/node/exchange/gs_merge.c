@@ -127,11 +127,24 @@ static void approach(gs_node_t *node)
     const gs_config_t *config = &node->config;
     for (uint32_t i = 0; i < node->state->fifo_count; ++i) {
         gs_reader_t reader;
-        float value;
         gs_fifo_read(node, i, &reader);
+#if GS_LANES > 1
+        gs_run_t run;
+        float buffer[GS_RUN];
+        const float weight = node->fifo_weights[i];
+        for (const float *values; (values = gs_reader_run(node, &reader, &run, buffer)) != NULL;) {
+            float *gap = node->gap + gs_run_start(&run, run.adjacent);
+            for (uint32_t at = 0; at < run.count; ++at) {
+                const size_t c = gs_run_at(&run, run.adjacent, at);
+                gap[c] = gap[c] + weight * values[at];
+            }
+        }
+#else
+        float value;
         for (uint32_t c; gs_reader_next(node, &reader, &c, &value);) {
             node->gap[c] = node->gap[c] + node->fifo_weights[i] * value;
         }
+#endif
     }
     for (uint32_t c = 0; c < config->model.parameters; ++c) {
         node->start[c] = node->w[c] + config->gamma * node->gap[c];

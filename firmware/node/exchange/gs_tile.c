@@ -16,13 +16,11 @@ void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *sou
     read_next_run(node, source);
 }
 
-/* Ask the cache for the values of the next tile, so that they arrive while this one is worked on. */
-static void expect_next_tile(const gs_node_t *node, const gs_reader_t *reader)
+void gs_tile_expect(const void *values, uint32_t skipped, uint32_t bits)
 {
-    const uint32_t bits = node->config.bits;
-    const uintptr_t next = (uintptr_t)reader->segment.values + (size_t)reader->done * bits / 8;
+    const uintptr_t first = (uintptr_t)values + (size_t)skipped * bits / 8;
     for (uint32_t byte = 0; byte < GS_TILE * bits / 8; byte += CACHE_LINE_BYTES) {
-        __builtin_prefetch((const void *)(next + byte));
+        __builtin_prefetch((const void *)(first + byte));
     }
 }
 
@@ -42,7 +40,7 @@ uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t 
         }
     }
     if (next == first + width) {
-        expect_next_tile(node, &source->reader);
+        gs_tile_expect(source->reader.segment.values, source->reader.done, node->config.bits);
         return width;
     }
     memcpy(row + (next - first), gaps + (next - first), (first + width - next) * sizeof *row);

@@ -19,6 +19,9 @@ typedef struct {
     float buffer[GS_RUN];
 } gs_tile_source_t;
 
+/* Prefetch a tile of values of this width, behind the first `skipped` ones. They need not exist. */
+void gs_tile_expect(const void *values, uint32_t skipped, uint32_t bits);
+
 void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *source);
 
 /* Write the message's values at `width` coordinates from `first` on to `row`, and those of gaps[width] where it has none.

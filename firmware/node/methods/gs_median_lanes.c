@@ -114,6 +114,7 @@ void gs_median_lanes_merge(gs_node_t *node)
     for (uint32_t first = 0; first < config->model.parameters; first += GS_TILE) {
         const uint32_t width = gs_min_u32(GS_TILE, config->model.parameters - first);
         memcpy(tile.sorted[0], node->w + first, width * sizeof *row);
+        gs_tile_expect(node->w, first + GS_TILE, 32);
         tile.rows = tile.full = 1;
         tile.partial = 0;
         for (uint32_t m = 0; m < waiting; ++m) {

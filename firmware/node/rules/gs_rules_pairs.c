@@ -55,6 +55,7 @@ static void fill_table(const gs_node_t *node)
     for (uint32_t first = 0; first < parameters; first += GS_TILE) {
         const uint32_t width = gs_min_u32(GS_TILE, parameters - first);
         const float *w = node->w + first;
+        gs_tile_expect(w, GS_TILE, 32);
         /* Messages are finite, so only the node's own model can differ from itself. */
         triangle[0] = add_squared_differences(triangle[0], w, w, width);
         for (uint32_t m = 0; m < messages; ++m) {

@@ -41,41 +41,44 @@
    Between two powers of 2, floats are evenly spaced. While a sum stays there, each term moves it by the same number of steps
    wherever it stands, unless the term ends halfway between two floats and the rounding goes to the even one. So each lane
    adds some of the terms to the total, and the lanes' steps are added as integers. Each lane does so from an even and from
-   an odd start, which stay one step apart unless there is such a tie. */
+   an odd start, which stay one step apart unless there is such a tie. No term may be negative, so that a sum which ends
+   in the range has never left it. */
 static inline bool gs_rules_add_block(float *total, const float *terms)
 {
     typedef float gs_floats_t __attribute__((vector_size(4 * GS_LANES)));
     typedef uint32_t gs_steps_t __attribute__((vector_size(4 * GS_LANES)));
-    uint32_t any = 0;
-    for (size_t i = 0; i < GS_RULES_TERMS; ++i) {
-        any |= gs_bits_of(terms[i]);
+    if (!(*total > 0.0f && gs_is_finite(*total))) {
+        uint32_t any = gs_bits_of(*total); /* Zeros, as between equal models, add up to zero. */
+        for (size_t i = 0; i < GS_RULES_TERMS; ++i) {
+            any |= gs_bits_of(terms[i]);
+        }
+        return any == 0;
     }
-    if (any == 0) {
-        *total = *total + 0.0f;
-        return true;
-    }
-    if (any >> 31 || !(*total > 0.0f && gs_is_finite(*total))) { /* Only a growing sum is bounded by its two ends. */
-        return false;
+    if ((gs_bits_of(terms[0]) | gs_bits_of(terms[1]) | gs_bits_of(terms[2]) | gs_bits_of(terms[3])) >> 31) {
+        return false; /* Most blocks with mixed signs give up here, before any work is wasted. */
     }
     const uint32_t bits = gs_bits_of(*total);
     const gs_steps_t start = (gs_steps_t){0} + (bits & ~1u);
+    gs_steps_t signs = {0};
     gs_floats_t even[GS_RULES_SUM_VECTORS];
     gs_floats_t odd[GS_RULES_SUM_VECTORS];
     for (size_t v = 0; v < GS_RULES_SUM_VECTORS; ++v) {
         even[v] = (gs_floats_t)start;
         odd[v] = (gs_floats_t)(start + 1);
     }
-    for (size_t i = 0; i < GS_RULES_TERMS; i += GS_RULES_SUM_VECTORS * GS_LANES) {
+    GS_UNROLL for (size_t i = 0; i < GS_RULES_TERMS; i += GS_RULES_SUM_VECTORS * GS_LANES)
+    {
         GS_UNROLL for (size_t v = 0; v < GS_RULES_SUM_VECTORS; ++v)
         {
             gs_floats_t lanes;
             memcpy(&lanes, terms + i + v * GS_LANES, sizeof lanes);
             even[v] = even[v] + lanes;
             odd[v] = odd[v] + lanes;
+            signs |= (gs_steps_t)lanes;
         }
     }
-    /* A lane with a tie, or with too many steps, counts so many that the sum leaves its range. */
-    gs_steps_t steps = {0};
+    /* A lane with a negative term, a tie or too many steps counts so many that the sum leaves its range. */
+    gs_steps_t steps = (signs >> 31) * GS_RULES_MANTISSA;
     for (size_t v = 0; v < GS_RULES_SUM_VECTORS; ++v) {
         const gs_steps_t own = (gs_steps_t)even[v] - start;
         const gs_steps_t is_wrong =
