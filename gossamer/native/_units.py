@@ -62,11 +62,11 @@ GROUPS: Final = {
     "node": Group(_VECTORIZED, (NODE,), depends_on_lanes=True),
     "runtime": Group(_LIGHT, (RUNTIME,)),
     "convolutions": Group(
-        "-O3",
+        _VECTORIZED,
         (
             *_under(f"{NODE}/nn", "gs_conv.c gs_depthwise.c gs_pool.c"),
-            *_under(f"{NODE}/nn/simd", "gs_conv_lanes.c gs_conv_product.c gs_conv_sparse.c"),
-            *_under(f"{NODE}/nn/simd", "gs_interleaved.c gs_pool_lanes.c"),
+            *_under(f"{NODE}/nn/simd", "gs_conv_down.c gs_conv_lanes.c gs_conv_product.c gs_conv_sparse.c"),
+            *_under(f"{NODE}/nn/simd", "gs_dense_sparse.c gs_interleaved.c gs_pool_lanes.c"),
         ),
         depends_on_lanes=True,
         unused_level=_UNOPTIMIZED,

@@ -24,6 +24,7 @@ AGAIN = (
     "index_core",
     "quant_core",
     "nn_core",
+    "nn_lanes",
     "perceptron_products",
     "selection",
 )

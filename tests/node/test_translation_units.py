@@ -121,7 +121,7 @@ def test_a_cnn_after_a_perceptron_gets_optimized_layers(calls, where):
     first = build("digits_gist.toml")
     assert (first["gs_perceptron_lanes.c"], first["gs_conv_lanes.c"], first["gs_nn.c"]) == ("-O2", "-O0", "-O1")
     second = build("digits_cnn.toml")
-    assert (second["gs_conv_lanes.c"], second["gs_pool.c"], second["gs_nn.c"]) == ("-O3", "-O3", "-O2")
+    assert (second["gs_conv_lanes.c"], second["gs_pool.c"], second["gs_nn.c"]) == ("-O2", "-O2", "-O2")
     assert "gs_round.c" not in second
     assert build("digits_gist.toml") == {}
 
@@ -172,16 +172,13 @@ def test_an_experiment_gets_the_code_optimized_that_it_runs(name, changes, expec
     assert tuned(image_of(name, *changes)) == expected
 
 
-@pytest.mark.parametrize(
-    ("layer", "expected"),
-    [("kind = 'dropout', rate = 0.5", {"layers"}), ("kind = 'max_pool', size = 2", {"layers", "convolutions"})],
-)
-def test_only_convolutions_and_pools_need_their_unit(layer, expected):
+@pytest.mark.parametrize("layer", ["kind = 'dropout', rate = 0.5", "kind = 'max_pool', size = 2"])
+def test_the_kernels_of_convolutions_also_serve_the_dense_layers_of_the_general_path(layer):
     layers = f"[{{{layer}}}, {{kind = 'flatten'}}, {{kind = 'dense', width = 10}}]"
-    assert tuned(image_of("digits_cnn.toml", f"model.layers={layers}")) == expected
+    assert tuned(image_of("digits_cnn.toml", f"model.layers={layers}")) == {"layers", "convolutions"}
 
 
-@pytest.mark.parametrize(("lowest", "expected"), [(0, set()), (1, {"layers"})])
+@pytest.mark.parametrize(("lowest", "expected"), [(0, set()), (1, {"layers", "convolutions"})])
 def test_a_perceptron_with_followed_layers_takes_the_general_path(lowest, expected, monkeypatch):
     monkeypatch.setattr(_units, "roles_of", lambda image: Roles(((range(1), Method(frugal=True, lowest=lowest)),)))
     assert tuned(image_of("digits_gist.toml")) == expected
@@ -213,7 +210,7 @@ def test_part_of_a_group_and_other_builds_are_compiled_file_by_file():
     ("file", "level"),
     [
         ("node/nn/gs_nn.c", "-O2"),
-        ("node/nn/gs_pool.c", "-O3"),
+        ("node/nn/gs_pool.c", "-O2"),
         ("fleet/store/gs_keep.c", "-Og"),
         ("fleet/store/gs_log.c", "-O2"),
         ("fleet/sensing/gs_front.c", "-O2"),

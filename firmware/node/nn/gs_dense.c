@@ -10,12 +10,12 @@
 
 #if GS_LANES > 1
 
-#define STRIP 32u /* inputs that are multiplied at a time */
+#define PANEL_INPUTS 32u /* inputs that are multiplied at a time */
 
 void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, float *z)
 {
     const uint32_t inputs = gs_layer_inputs(layer);
-    float panel[STRIP * GS_PANEL_COLUMNS] = {0};
+    float panel[PANEL_INPUTS * GS_PANEL_COLUMNS] = {0};
     for (uint32_t o = 0; o < layer->outputs; o += GS_PANEL_COLUMNS) {
         const uint32_t columns = gs_panel_columns(layer->outputs, o);
         float sums[GS_PANEL_COLUMNS] = {0};
@@ -23,8 +23,8 @@ void gs_dense_forward(const gs_layer_t *layer, const float *w, const float *x, f
             gs_lanes_copy(sums, w + layer->weights + o, columns);
         }
         gs_lanes_t pair[2] = {gs_lanes_load(sums), gs_lanes_load(sums + GS_LANES)};
-        for (uint32_t from = 0; from < inputs; from += STRIP) {
-            const uint32_t terms = inputs - from < STRIP ? inputs - from : STRIP;
+        for (uint32_t from = 0; from < inputs; from += PANEL_INPUTS) {
+            const uint32_t terms = inputs - from < PANEL_INPUTS ? inputs - from : PANEL_INPUTS;
             gs_turn(w + (size_t)o * inputs + from, inputs, columns, terms, panel, GS_PANEL_COLUMNS);
             for (size_t k = 0; k < terms; ++k) {
                 pair[0] = pair[0] + gs_lanes_load(panel + k * GS_PANEL_COLUMNS) * x[from + k];

@@ -16,14 +16,18 @@ size_t gs_nn_scratch_floats(const gs_model_t *model, uint32_t batch)
     }
     if (!model->batchwise) {
 #if GS_LANES > 1
-        if (group_size(model, batch) > 1) {
-            return groups_floats(model, batch);
-        }
-#endif
+        return groups_floats(model);
+#else
         return shared_at(model) + shared_floats(model);
+#endif
     }
     const uint64_t floats =
         normal_at(model, model->layers) + (uint64_t)batch * sample_floats(model) + sweep_floats(model, batch);
+#if GS_LANES > 1
+    if (floats < groups_floats(model)) {
+        return groups_floats(model);
+    }
+#endif
     return floats < SIZE_MAX / 16 ? (size_t)floats : SIZE_MAX / 16; /* more than any arena, without overflow */
 }
 
@@ -129,7 +133,7 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
     scratch = aligned_values(model, scratch);
     const pass_t pass = {model, w, dropout ? &drops : NULL, scratch, scratch + shared_at(model), choices};
 #if GS_LANES > 1
-    if (group_size(model, batch->count) > 1) {
+    if (batch->count > 1 && group_size(model) > 1) {
         sweep_groups(pass, batch, g, &loss, NULL);
         return loss / (float)batch->count;
     }
@@ -159,7 +163,7 @@ void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *ba
     float *values = perceptron ? scratch : aligned_values(model, scratch);
     const pass_t pass = {model, w, NULL, values, values + shared_at(model), choices};
 #if GS_LANES > 1
-    if (!perceptron && group_size(model, batch->count) > 1) {
+    if (!perceptron && batch->count > 1 && group_size(model) > 1) {
         sweep_groups(pass, batch, NULL, loss, sums);
         return;
     }

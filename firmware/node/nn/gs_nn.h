@@ -1,7 +1,8 @@
 /* Train and evaluate a model in the exact order of SPEC.md 3.
    All memory is the caller's, nothing is kept between calls; targets are valid (gs_task.h), rows below the shard's size.
    Perceptrons go a batch at a time, other models sample after sample, for the memory of one sample. A model that trains
-   a BATCH_NORM needs that memory for each sample of a batch. */
+   a BATCH_NORM needs that memory for each sample of a batch. With vectors, other models need it for a group of samples
+   (gs_sweep.h). */
 #ifndef GS_NN_H
 #define GS_NN_H
 
@@ -33,10 +34,12 @@ void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scrat
 void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS],
                    float *scratch);
 
-/* How many of `left` samples gs_nn_measure takes in one call, with the scratch for batches of `batch`. */
+/* How many of `left` samples gs_nn_measure takes in one call, with the scratch for batches of `batch`. With vectors, that
+   scratch serves any number; models other than perceptrons take few enough to keep a call short. */
 static inline uint32_t gs_nn_measured_at_once(const gs_model_t *model, uint32_t batch, uint32_t left)
 {
-    return (GS_LANES > 1 && gs_model_is_perceptron(model)) || left < batch ? left : batch;
+    const uint32_t most = GS_LANES == 1 ? batch : gs_model_is_perceptron(model) ? left : 64;
+    return left < most ? left : most;
 }
 
 /* The correct predictions that the sums count; 0 for any other task than classification. */

@@ -6,6 +6,7 @@
 
 #include "gs_panel.h"
 #include "gs_pass.h"
+#include "simd/gs_dense_sparse.h"
 #include "simd/gs_interleaved.h"
 #include "simd/gs_lanes.h"
 #include "simd/gs_turn.h"
@@ -109,7 +110,9 @@ static size_t sweep_floats(const gs_model_t *model, uint32_t count)
     for (const gs_layer_t *layer = model->layer; layer < model->layer + model->layers; ++layer) {
         const gs_layer_t conv = gs_as_conv(layer);
         const size_t floats = has_products(layer) ? gs_conv_samples_floats(&conv, count) : 0;
+        const size_t sparse = gs_dense_sparse_suits(layer) ? gs_dense_sparse_floats(layer, count) : 0;
         most = floats > most ? floats : most;
+        most = sparse > most ? sparse : most;
     }
     return GS_LANES + (shared_floats(model) > most ? shared_floats(model) : most);
 }
@@ -201,8 +204,9 @@ static uint32_t backward_some(sweep_t *sweep, uint32_t s, uint32_t l, float *g, 
     const gs_layer_t conv = gs_as_conv(layer);
     const gs_spacing_t rest = {sweep->spacing.count - s, sweep->spacing.stride};
     const gs_below_t below = below_of(pass, l, readers);
-    gs_conv_samples_backward(&conv, rest, parameters_of(pass, layer), input_of(pass, l + 1), input_of(pass, l),
-                             gradient_of(pass, layer, g), l > pass->model->lowest ? &below : NULL, pass->scratch);
+    (gs_dense_sparse_suits(layer) ? gs_dense_sparse_backward : gs_conv_samples_backward)(
+        &conv, rest, parameters_of(pass, layer), input_of(pass, l + 1), input_of(pass, l), gradient_of(pass, layer, g),
+        l > pass->model->lowest ? &below : NULL, pass->scratch);
     return rest.count;
 }
 
@@ -328,9 +332,9 @@ __attribute__((noinline)) static float batchwise_gradient(pass_t pass, const gs_
 #define GROUP_CACHED_FLOATS 0x4000u /* values that a group may have beyond as many as there are parameters */
 #define GROUP_FLOATS_MAX 0x800000u  /* for its values and their interleaved copies */
 
-/* The samples in each group of a batch; 1 if the model takes them one by one. A group fills a vector. It fills several while
+/* The most samples in a group; 1 if the model takes them one by one. A group fills a vector. It fills several while
    the values are cheaper to keep in the caches than the weights are to read again. */
-static uint32_t group_size(const gs_model_t *model, uint32_t batch)
+static uint32_t group_size(const gs_model_t *model)
 {
     const size_t floats = sample_floats(model);
     const size_t copies = interleaved_floats(model);
@@ -341,20 +345,20 @@ static uint32_t group_size(const gs_model_t *model, uint32_t batch)
     const size_t wanted = gs_lanes_count((weights + GROUP_CACHED_FLOATS) / floats + 1) * GS_LANES;
     const size_t fitting = (GROUP_FLOATS_MAX - copies) / floats;
     const size_t most = wanted < fitting ? wanted : fitting;
-    return gs_panel_next(batch, 0, most < GROUP_MOST ? (uint32_t)most : GROUP_MOST);
+    return most < GROUP_MOST ? (uint32_t)most : GROUP_MOST;
 }
 
-/* The scratch of sweep_groups for batches of up to `batch` samples. */
-static size_t groups_floats(const gs_model_t *model, uint32_t batch)
+/* The scratch of sweep_groups. It holds a whole group whatever the batch, because tests take more samples at once. */
+static size_t groups_floats(const gs_model_t *model)
 {
-    const uint32_t size = group_size(model, batch);
-    return size * sample_floats(model) + sweep_floats(model, size);
+    const uint32_t size = group_size(model);
+    return size > 1 ? size * sample_floats(model) + sweep_floats(model, size) : shared_at(model) + shared_floats(model);
 }
 
 /* Add a batch's losses to *loss, and either its gradient to g or, if g is NULL, its metrics to `sums`. */
 static void sweep_groups(pass_t pass, const gs_batch_t *batch, float *g, float *loss, float *sums)
 {
-    const uint32_t size = group_size(pass.model, batch->count);
+    const uint32_t size = gs_panel_next(batch->count, 0, group_size(pass.model));
     sweep_t sweep = sweep_at(pass, pass.values, size);
     for (sweep.only_tests = !g; sweep.first < batch->count; sweep.first += size) {
         sweep.spacing.count = gs_panel_next(batch->count, sweep.first, size);

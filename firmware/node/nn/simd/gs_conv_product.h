@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 /* Steps through memory, in floats: to the next line, to the next place of a line, and to the next sample. */
 typedef struct {
@@ -37,5 +38,13 @@ typedef struct {
 } gs_conv_product_t;
 
 void gs_conv_multiply(const gs_conv_product_t *product);
+
+/* Clear a panel if its columns do not fill it. Stale bytes could be subnormal numbers, which are slow. */
+static inline void gs_clear_padding(float *panel, size_t rows, size_t columns, size_t width)
+{
+    if (columns < width) {
+        memset(panel, 0, rows * width * sizeof *panel);
+    }
+}
 
 #endif

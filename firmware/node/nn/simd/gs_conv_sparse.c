@@ -7,13 +7,12 @@
    windows. */
 #include "gs_conv_sparse.h"
 
-#include "../../base/gs_bytes.h"
 #include "gs_lanes.h"
+#include "gs_masked_product.h"
 #include "gs_windows.h"
 
 #if GS_LANES > 1
 
-#define MASK_BITS 64u
 #define CHUNK_VECTORS 12u         /* sums that the registers hold */
 #define PIECE_FLOATS 0x8000u      /* of the strips of the samples that are worked on together */
 #define PART_FLOATS_MAX 0x100000u /* of a sample's picture and strips, and of the padded filters */
@@ -37,7 +36,7 @@ typedef struct {
     float *out;
     const float *rows;
     const float *factors;
-    const term_t *terms; /* [MASK_BITS] */
+    const term_t *terms; /* [GS_MASKED_TERMS] */
     const job_t *jobs;
     size_t job_count;
     float *totals;                 /* NULL, or a sum for each job, to which its factors are added */
@@ -53,10 +52,13 @@ GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
     const term_t *terms = work->terms;
     for (size_t j = 0; j < work->job_count; ++j) {
         const job_t job = work->jobs[j];
+        if (job.mask == 0) {
+            continue;
+        }
         const float *rows = work->rows + job.first_row * 2 * pairs * GS_LANES;
         const float *factors = work->factors + job.factor;
         float *out = work->out + job.out;
-        float total = work->totals ? work->totals[j] : 0.0f;
+        gs_lanes_t total = gs_lanes_all(work->totals ? work->totals[j] : 0.0f); /* a scalar would cost a shuffle */
         gs_lanes_t sum[CHUNK_VECTORS];
         EACH_VECTOR(pairs)
         {
@@ -64,7 +66,7 @@ GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
         }
         for (uint64_t mask = job.mask; mask; mask &= mask - 1) {
             const term_t term = terms[__builtin_ctzll(mask)];
-            const float factor = factors[term.factor];
+            const gs_lanes_t factor = gs_lanes_all(factors[term.factor]);
             const float *row = rows + term.row;
             total = total + factor;
             EACH_VECTOR(pairs)
@@ -77,7 +79,7 @@ GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
             gs_lanes_put(out + work->columns[v], &sum[v], GS_LANES);
         }
         if (work->totals) {
-            work->totals[j] = total;
+            work->totals[j] = total[0];
         }
     }
 }
@@ -138,15 +140,16 @@ typedef struct {
     size_t pictures_at;
     size_t strips_at;
     size_t floats; /* 0 if the layer does not suit */
-} layout_t;
+} sparse_t;
 
-static layout_t layout_of(const gs_layer_t *layer, uint32_t samples)
+static sparse_t sparse_layout(const gs_layer_t *layer, uint32_t samples)
 {
     const uint64_t width = gs_axis_padded(&layer->x);
     const uint64_t height = gs_axis_padded(&layer->y);
     const uint64_t line = (uint64_t)layer->x.kernel * layer->channels;
-    layout_t at = {.layer = layer};
-    if (layer->option != 1 || height * (width * layer->channels + GS_LANES) > PART_FLOATS_MAX ||
+    sparse_t at = {.layer = layer};
+    if (layer->kind != GS_KIND_CONV || layer->option != 1 ||
+        height * (width * layer->channels + GS_LANES) > PART_FLOATS_MAX ||
         height * layer->x.out * line > PART_FLOATS_MAX ||
         (line + GS_LANES) * layer->y.kernel * layer->outputs > PART_FLOATS_MAX) {
         return at;
@@ -161,7 +164,7 @@ static layout_t layout_of(const gs_layer_t *layer, uint32_t samples)
     at.strips = layer->x.out * at.height * at.line;
     const size_t most = (PIECE_FLOATS + layer->weights / 4) / (at.strips + at.picture + gs_layer_outputs(layer)) + 1;
     at.piece = most < samples ? (uint32_t)most : samples;
-    const size_t words = (layer->outputs + MASK_BITS - 1) / MASK_BITS;
+    const size_t words = (layer->outputs + GS_MASKED_TERMS - 1) / GS_MASKED_TERMS;
     const size_t jobs = at.piece * words * gs_output_positions(layer) + layer->outputs;
     const size_t terms = at.piece * (size_t)gs_output_positions(layer);
     at.terms_at = jobs * sizeof(job_t) / sizeof(float);
@@ -176,11 +179,11 @@ static layout_t layout_of(const gs_layer_t *layer, uint32_t samples)
 
 size_t gs_conv_sparse_floats(const gs_layer_t *layer, uint32_t samples)
 {
-    return layout_of(layer, samples).floats;
+    return sparse_layout(layer, samples).floats;
 }
 
 /* Where the input begins in its padded picture. */
-static size_t inside_at(const layout_t *at)
+static size_t inside_at(const sparse_t *at)
 {
     return at->layer->y.before * at->pitch + (size_t)at->layer->x.before * at->layer->channels;
 }
@@ -189,7 +192,7 @@ static size_t inside_at(const layout_t *at)
 
 /* Copy the input as strips[output column][padded row][line of taps], in which each window is contiguous like a filter.
    The padding of `picture` is 0. Up to a vector behind the strips is overwritten. */
-static void cut_strips(const layout_t *at, const float *x, float *picture, float *strips)
+static void cut_strips(const sparse_t *at, const float *x, float *picture, float *strips)
 {
     const gs_layer_t *layer = at->layer;
     const size_t row = (size_t)layer->x.in * layer->channels;
@@ -235,7 +238,7 @@ static void mask_positions(const float *dz, const term_t *terms, uint32_t count,
 }
 
 /* List the window and the dz of each position of a piece. */
-static void list_positions(const layout_t *at, size_t stride, term_t *terms)
+static void list_positions(const sparse_t *at, size_t stride, term_t *terms)
 {
     const gs_layer_t layer = *at->layer;
     const size_t strip = at->height * at->line;
@@ -251,7 +254,7 @@ static void list_positions(const layout_t *at, size_t stride, term_t *terms)
 }
 
 /* Add some samples' share to the gradient by W, whose filters have g_vectors each, and to g_bias unless that is NULL. */
-static void add_sparse_filters(const layout_t *at, gs_spacing_t samples, const float *dz, const float *x,
+static void add_sparse_filters(const sparse_t *at, gs_spacing_t samples, const float *dz, const float *x,
                                float *filters, float *g_bias, float *scratch)
 {
     const gs_layer_t *layer = at->layer;
@@ -270,8 +273,8 @@ static void add_sparse_filters(const layout_t *at, gs_spacing_t samples, const f
     for (size_t v = 0; v < CHUNK_VECTORS; ++v) {
         work.columns[v] = v * GS_LANES;
     }
-    for (size_t done = 0; done < positions; done += MASK_BITS) {
-        const size_t count = positions - done < MASK_BITS ? positions - done : MASK_BITS;
+    for (size_t done = 0; done < positions; done += GS_MASKED_TERMS) {
+        const size_t count = positions - done < GS_MASKED_TERMS ? positions - done : GS_MASKED_TERMS;
         work.terms = (const term_t *)(const void *)(scratch + at->terms_at) + done;
         mask_positions(dz, work.terms, (uint32_t)count, layer->outputs, jobs);
         for (size_t first = 0, vectors; first < at->g_vectors; first += vectors) {
@@ -287,7 +290,7 @@ static void add_sparse_filters(const layout_t *at, gs_spacing_t samples, const f
 /* --- the gradient by the input ---------------------------------------------------------------------------------- */
 
 /* Copy W as [chunk][output][vector], with the last chunk of a filter first. Each line of taps is padded with zeros. */
-static void pack_filters(const layout_t *at, const float *w, float *packed)
+static void pack_filters(const sparse_t *at, const float *w, float *packed)
 {
     const gs_layer_t *layer = at->layer;
     const size_t size = gs_filter_floats(layer);
@@ -307,17 +310,17 @@ static void pack_filters(const layout_t *at, const float *w, float *packed)
     }
 }
 
-/* List a job for each position and each MASK_BITS outputs, unless their dz are all 0. Returns how many.
+/* List a job for each position and each GS_MASKED_TERMS outputs, and return how many.
    The samples alternate, because the windows of one sample overlap, and a load of a recent store's part is slow. */
-static size_t list_windows(const layout_t *at, gs_spacing_t samples, const float *dz, job_t *jobs)
+static size_t list_windows(const sparse_t *at, gs_spacing_t samples, const float *dz, job_t *jobs)
 {
     const gs_layer_t layer = *at->layer;
     size_t count = 0;
     for (size_t v = 0, position = 0; v < layer.y.out; ++v) {
         for (size_t u = 0; u < layer.x.out; ++u, position += layer.outputs) {
             const size_t window = v * layer.y.stride * at->pitch + u * layer.x.stride * layer.channels;
-            for (uint32_t first = 0; first < layer.outputs; first += MASK_BITS) {
-                const uint32_t bits = layer.outputs - first < MASK_BITS ? layer.outputs - first : MASK_BITS;
+            for (uint32_t first = 0; first < layer.outputs; first += GS_MASKED_TERMS) {
+                const uint32_t bits = layer.outputs - first < GS_MASKED_TERMS ? layer.outputs - first : GS_MASKED_TERMS;
                 for (size_t s = 0; s < samples.count; ++s) {
                     const size_t factor = s * samples.stride + position + first;
                     uint64_t mask = 0;
@@ -325,9 +328,8 @@ static size_t list_windows(const layout_t *at, gs_spacing_t samples, const float
                         const gs_lanes_mask_t nonzero = gs_lanes_load(dz + factor + i) != 0.0f;
                         mask |= (uint64_t)gs_lanes_bits(&nonzero) << i;
                     }
-                    mask &= UINT64_MAX >> (MASK_BITS - bits);
-                    jobs[count] = (job_t){mask, s * at->picture + window, factor, first};
-                    count += mask != 0;
+                    mask &= UINT64_MAX >> (GS_MASKED_TERMS - bits);
+                    jobs[count++] = (job_t){mask, s * at->picture + window, factor, first};
                 }
             }
         }
@@ -336,20 +338,20 @@ static size_t list_windows(const layout_t *at, gs_spacing_t samples, const float
 }
 
 /* For one input, the positions that read it ascend as its taps descend. So the last chunk of the filters comes first. */
-static void pass_sparse_down(const layout_t *at, gs_spacing_t samples, const float *dz, const gs_below_t *below,
+static void pass_sparse_down(const sparse_t *at, gs_spacing_t samples, const float *dz, const gs_below_t *below,
                              size_t first_value, float *scratch)
 {
     const gs_layer_t *layer = at->layer;
     const size_t row = (size_t)layer->x.in * layer->channels;
     float *dx = scratch + at->pictures_at;
     job_t *jobs = (job_t *)(void *)scratch;
-    term_t terms[MASK_BITS];
+    term_t terms[GS_MASKED_TERMS];
     jobs_t work = {.out = dx, .rows = scratch + at->w_at, .factors = dz, .terms = terms, .jobs = jobs};
     work.job_count = list_windows(at, samples, dz, jobs);
     memset(dx, 0, samples.count * at->picture * sizeof *dx);
     for (size_t end = at->w_vectors, vectors; end > 0; end -= vectors) {
         vectors = next_chunk(end);
-        for (size_t t = 0; t < MASK_BITS; ++t) {
+        for (size_t t = 0; t < GS_MASKED_TERMS; ++t) {
             terms[t] = (term_t){t * vectors * GS_LANES, t};
         }
         for (size_t v = 0, own = end - vectors; v < vectors; ++v, ++own) {
@@ -368,20 +370,8 @@ static void pass_sparse_down(const layout_t *at, gs_spacing_t samples, const flo
 
 /* --- both ------------------------------------------------------------------------------------------------------- */
 
-static bool are_finite(gs_spacing_t samples, const float *values, size_t count)
-{
-    uint32_t greatest = 0;
-    for (uint32_t s = 0; s < samples.count; ++s) {
-        for (size_t i = 0; i < count; ++i) {
-            const uint32_t magnitude = gs_bits_of(values[s * samples.stride + i]) & 0x7FFFFFFFu;
-            greatest = magnitude > greatest ? magnitude : greatest;
-        }
-    }
-    return greatest < 0x7F800000u;
-}
-
 /* Compare estimates of the operations on vectors for one sample, with the zeros of the first. */
-static bool skipping_pays(const layout_t *at, uint32_t samples, const float *dz)
+static bool skipping_pays(const sparse_t *at, uint32_t samples, const float *dz)
 {
     const gs_layer_t *layer = at->layer;
     const uint32_t count = gs_layer_outputs(layer);
@@ -397,10 +387,11 @@ static bool skipping_pays(const layout_t *at, uint32_t samples, const float *dz)
 bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
                              const float *x, float *g, const gs_below_t *below, float *scratch)
 {
-    const layout_t at = layout_of(layer, samples.count);
-    if (at.floats == 0 || !skipping_pays(&at, samples.count, dz) || !are_finite(samples, dz, gs_layer_outputs(layer)) ||
-        (g && !are_finite(samples, x, gs_layer_inputs(layer))) ||
-        (below && !are_finite((gs_spacing_t){1, 0}, w, layer->weights))) {
+    const sparse_t at = sparse_layout(layer, samples.count);
+    if (at.floats == 0 || !skipping_pays(&at, samples.count, dz) ||
+        !gs_samples_are_moderate(samples, dz, gs_layer_outputs(layer)) ||
+        (g && !gs_samples_are_moderate(samples, x, gs_layer_inputs(layer))) ||
+        (below && !gs_are_moderate(w, layer->weights))) {
         return false;
     }
     scratch = gs_lanes_aligned(scratch);

@@ -10,7 +10,7 @@
 size_t gs_conv_sparse_floats(const gs_layer_t *layer, uint32_t samples);
 
 /* gs_conv_samples_backward. Returns false, and changes only the scratch, if the layer does not suit, if too few
-   gradients are 0, or if a number is not finite. */
+   gradients are 0, or if a number is not moderate (gs_are_moderate). */
 bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
                              const float *x, float *g, const gs_below_t *below, float *scratch);
 

@@ -76,7 +76,7 @@ GS_INLINE gs_lanes_t gs_lanes_load_some(const float *from, uint32_t count)
     if (count >= GS_LANES) {
         return gs_lanes_load(from);
     }
-    gs_lanes_copy((float *)&lanes, from, count);
+    gs_lanes_copy((float *)&lanes, from, count % GS_LANES); /* Without the %, gcc can see an overflow. */
     return lanes;
 }
 

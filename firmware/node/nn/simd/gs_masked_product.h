@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "../../base/gs_lane_count.h"
+#include "../gs_below.h"
 
 #define GS_MASKED_TERMS 64u /* the bits of a mask */
 /* The vectors of a row of sums, which stays in registers. GS_MASKED_TERMS such rows fit into the level 1 cache. */
@@ -61,5 +62,15 @@ void gs_write_masks(const gs_factors_t *a, uint32_t rows, uint32_t terms, bool s
 /* Whether all magnitudes are below 2^28, which excludes infinities and NaNs. A rate, an input and a slope below that bound
    move a weight by less than 2^100 in a batch of 2^16 samples, and so small a step cannot round a finite float to infinity. */
 bool gs_are_moderate(const float *numbers, size_t count);
+
+/* The same for `count` values of each sample, given those of the first. */
+static inline bool gs_samples_are_moderate(gs_spacing_t samples, const float *values, size_t count)
+{
+    bool are_moderate = true;
+    for (uint32_t s = 0; s < samples.count; ++s) {
+        are_moderate &= gs_are_moderate(values + s * samples.stride, count);
+    }
+    return are_moderate;
+}
 
 #endif

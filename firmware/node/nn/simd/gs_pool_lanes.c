@@ -78,30 +78,39 @@ void gs_pool_forward(const gs_layer_t *layer, const float *x, float *z)
     }
 }
 
-/* Write the gradients by the inputs of row v of windows that touch without overlapping; each is a sum of one term. The rows of
-   dx are `pitch` floats apart. The channels descend, so that whatever a vector writes beyond them is overwritten later. */
+/* Write or add the gradients by a vector of channels of the window at x. The rows of dx are `pitch` floats apart. */
+GS_INLINE void spread_window(const window_t *window, const gs_lanes_t *dz, const float *x, float *dx, size_t pitch,
+                             const bool is_max, const bool adds)
+{
+    const gs_lanes_t share = 0.0f + (is_max ? *dz : *dz / (float)(window->height * window->width)); /* never -0 */
+    gs_lanes_mask_t places = {0};
+    if (is_max) {
+        (void)pool_lanes(window, x, true, &places);
+    }
+    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
+        for (uint32_t k_x = 0; k_x < window->width; ++k_x) {
+            float *to = dx + k_y * pitch + k_x * window->next;
+            const gs_lanes_mask_t is_top = places == (int32_t)(k_y * window->line + k_x * window->next);
+            const gs_lanes_t own = is_max ? (gs_lanes_t)(is_top & (gs_lanes_mask_t)share) : share;
+            const gs_lanes_t sum = adds ? gs_lanes_load(to) + own : own;
+            gs_lanes_put(to, &sum, GS_LANES);
+        }
+    }
+}
+
+/* Write the gradients by the inputs of row v of windows that touch without overlapping. The channels descend, so that
+   whatever a vector writes beyond them is overwritten later. */
 GS_INLINE void spread_tiles(const gs_layer_t *layer, uint32_t v, const float *dz, const float *x, float *dx,
                             size_t pitch, const bool is_max, const uint32_t side)
 {
     const window_t window = window_at(layer, v, 0, side);
-    const float count = is_max ? 1.0f : (float)(window.height * window.width);
     const size_t end = layer->x.out * window.next;
     for (size_t c = gs_lanes_count(window.next) * GS_LANES; c > 0;) {
         c -= GS_LANES;
         for (size_t from = 0; from < end; from += window.next) {
             const size_t first = from * window.width + c;
-            const gs_lanes_t share = 0.0f + gs_lanes_load(dz + from + c) / count; /* -0 becomes +0 */
-            gs_lanes_mask_t places = {0};
-            if (is_max) {
-                (void)pool_lanes(&window, x + window.first + first, true, &places);
-            }
-            for (uint32_t k_y = 0; k_y < window.height; ++k_y) {
-                for (uint32_t k_x = 0; k_x < window.width; ++k_x) {
-                    const gs_lanes_mask_t is_read = places == (int32_t)(k_y * window.line + k_x * window.next);
-                    const gs_lanes_t own = is_max ? (gs_lanes_t)(is_read & (gs_lanes_mask_t)share) : share;
-                    gs_lanes_put(dx + first + k_y * pitch + k_x * window.next, &own, GS_LANES);
-                }
-            }
+            const gs_lanes_t own = gs_lanes_load(dz + from + c);
+            spread_window(&window, &own, x + window.first + first, dx + first, pitch, is_max, false);
         }
     }
 }
@@ -141,32 +150,17 @@ static void pass_to_tiles(const gs_layer_t *layer, const float *dz, const gs_bel
     }
 }
 
-/* Add the gradients of one window after the other to dx. */
-static void add_windows(const gs_layer_t *layer, const float *dz, const float *x, float *dx)
+/* Add the gradients of one window after the other to dx. Lanes beyond the channels, and taps that are not the maximum, add +0,
+   which changes no sum that began at +0. */
+GS_INLINE void add_windows(const gs_layer_t layer, const float *dz, const float *x, float *dx, const bool is_max,
+                           const uint32_t side)
 {
-    const uint32_t channels = layer->channels;
-    for (uint32_t v = 0; v < layer->y.out; ++v) {
-        for (uint32_t u = 0; u < layer->x.out; ++u, dz += channels) {
-            const window_t window = window_at(layer, v, u, 0);
-            if (layer->kind == GS_KIND_POOL_MAX) {
-                for (uint32_t first = 0; first < channels; first += GS_LANES) {
-                    gs_lanes_mask_t places;
-                    (void)pool_lanes(&window, x + window.first + first, true, &places);
-                    for (uint32_t c = first; c < channels && c < first + GS_LANES; ++c) {
-                        float *to = dx + window.first + places[c - first] + c;
-                        *to = *to + dz[c];
-                    }
-                }
-                continue;
-            }
-            const float count = (float)(window.height * window.width);
-            for (uint32_t k_y = 0; k_y < window.height; ++k_y) {
-                for (uint32_t k_x = 0; k_x < window.width; ++k_x) {
-                    float *to = dx + window.first + k_y * window.line + k_x * window.next;
-                    for (uint32_t c = 0; c < channels; ++c) {
-                        to[c] = to[c] + dz[c] / count;
-                    }
-                }
+    for (uint32_t v = 0; v < layer.y.out; ++v) {
+        for (uint32_t u = 0; u < layer.x.out; ++u, dz += layer.channels) {
+            const window_t window = window_at(&layer, v, u, side);
+            for (uint32_t c = 0; c < layer.channels; c += GS_LANES) {
+                const gs_lanes_t own = gs_lanes_load_some(dz + c, layer.channels - c);
+                spread_window(&window, &own, x + window.first + c, dx + window.first + c, window.line, is_max, true);
             }
         }
     }
@@ -187,8 +181,12 @@ void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const 
         pass_to_tiles(layer, dz, below, scratch);
         return;
     }
-    memset(scratch, 0, gs_layer_inputs(layer) * sizeof *scratch);
-    add_windows(layer, dz, x, scratch);
+    memset(scratch, 0, (gs_layer_inputs(layer) + GS_LANES) * sizeof *scratch);
+    if (layer->kind == GS_KIND_POOL_MAX && square_side(layer) == 3) {
+        add_windows(*layer, dz, x, scratch, true, 3);
+    } else {
+        add_windows(*layer, dz, x, scratch, layer->kind == GS_KIND_POOL_MAX, 0);
+    }
     gs_lanes_take_all(below, 0, scratch, gs_layer_inputs(layer));
 }
 

@@ -2,7 +2,25 @@
 #ifndef GS_WINDOWS_H
 #define GS_WINDOWS_H
 
+#include "../../base/gs_lane_count.h"
 #include "../gs_model.h"
+
+static inline uint32_t gs_group_inputs(const gs_layer_t *layer)
+{
+    return layer->channels / layer->option;
+}
+
+static inline uint32_t gs_group_outputs(const gs_layer_t *layer)
+{
+    return layer->outputs / layer->option;
+}
+
+/* Whether each position has the same matrix product of its own channels, and a row of that matrix fills whole vectors. */
+static inline bool gs_is_pointwise(const gs_layer_t *layer)
+{
+    return layer->y.kernel * layer->x.kernel == 1 && layer->y.stride * layer->x.stride == 1 && layer->option == 1 &&
+           layer->channels % GS_LANES == 0;
+}
 
 /* Floats in one output's filter, [k_y][k_x][inputs of the group]. */
 static inline uint32_t gs_filter_floats(const gs_layer_t *layer)
