@@ -29,7 +29,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import UTC, datetime
 from functools import cache
-from importlib.metadata import PackageNotFoundError, version
+from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Self
@@ -461,11 +461,10 @@ def _now() -> str:
 
 def _versions(experiment: Experiment) -> dict[str, Any]:
     found: dict[str, Any] = {"gossamer": __version__, "spec": experiment.spec_version, "wire": WIRE_VERSION}
-    for package in ("numpy", "scikit-learn"):
-        try:
-            found[package] = version(package)
-        except PackageNotFoundError:
-            continue
+    found["numpy"] = np.__version__
+    with suppress(PackageNotFoundError):  # `version` would import a parser of e-mail for this one line.
+        if line := re.search(r"(?m)^Version: (\S+)", distribution("scikit-learn").read_text("METADATA") or ""):
+            found["scikit-learn"] = line[1]
     return {**found, "python": platform.python_version()}
 
 

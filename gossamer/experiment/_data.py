@@ -1,7 +1,5 @@
 """Define [data]: which samples, and how they are dealt to the nodes."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Define the layers of [model]."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, ClassVar, Literal
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Define [policy]: the options of each way to share and merge."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Annotated, Literal
 
 from pydantic import Field

@@ -4,8 +4,6 @@ What is in reality fixed by a radio's standard has the values of IEEE 802.11 at 
 boards use where they broadcast.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Final, Literal
 
 import numpy as np

@@ -36,6 +36,9 @@ class Section(BaseModel):
 
     The docstrings of a subclass and of its fields are written for users. They become the descriptions in the JSON
     Schemas and in docs/reference, and are not read when a file is loaded.
+
+    Modules with many subclasses do without `from __future__ import annotations`, since pydantic would then compile the
+    annotation of each field at every start.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True, strict=True, allow_inf_nan=False, validate_default=True)

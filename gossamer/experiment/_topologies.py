@@ -1,7 +1,5 @@
 """Define [topology]: the options of each kind of graph."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field

@@ -19,7 +19,7 @@ def _library(*defines: str) -> tuple[Any, Any]:
     port = FIRMWARE / "port" / "native"
     sources = [*core_sources(), *sorted(port.glob("*.c"))]
     flags = (*SIZES_ONLY, *(f"-D{define}" for define in defines))
-    return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), flags)
+    return shared_library("gossamer-arena", sources, declarations(port / "gs_native.h"), flags, caches_cdef=True)
 
 
 def memory_plan(image: bytes, node: int | None = None, library: tuple[Any, Any] | None = None) -> dict[str, int]:

@@ -6,6 +6,7 @@ import json
 import math
 import shutil
 import subprocess
+from importlib.metadata import version
 from pathlib import Path
 
 import numpy as np
@@ -310,3 +311,8 @@ def test_the_commit_is_named_as_git_describes_it(tmp_path: Path, monkeypatch: py
     assert record._git_describe.__wrapped__() == f"{commit}-dirty"
     git("tag", "v1")
     assert record._git_describe.__wrapped__() == "v1-dirty"
+
+
+def test_the_versions_of_packages_are_those_of_their_metadata() -> None:
+    found = record._versions(load_experiment(Path(__file__).parents[2] / "examples/demo.toml"))
+    assert (found["numpy"], found["scikit-learn"]) == (version("numpy"), version("scikit-learn"))
