@@ -1,6 +1,6 @@
 /* A node of the simulator, with the fields that a chip has no use for.
 
-   The simulator builds gs_memory.c with GS_SIMULATOR, and each of its nodes is the first member of a gs_lender_t. The parts
+   The simulator has its own build of gs_memory.c, and each of its nodes is the first member of a gs_lender_t. The parts
    that a node needs only while it handles one message are not in its arena. They are on a bench, which is a buffer that one
    thread uses for all nodes in turn, so that it stays in the cache. */
 #ifndef GS_LENDER_H

@@ -20,15 +20,10 @@ static void store_u24(uint8_t *bytes, uint32_t number)
     bytes[2] = (uint8_t)(number >> 16);
 }
 
-static uint32_t slice_header_bytes(const gs_config_t *config)
-{
-    return GS_SLICE_HEADER_BYTES + (config->unit == GS_UNIT_PARAMETER ? 0 : GS_SLICE_SKIP_BYTES);
-}
-
 /* The bits that a slice has for its values and its index. */
 static uint32_t slice_capacity_bits(const gs_config_t *config)
 {
-    return 8 * (gs_slice_room(config) - slice_header_bytes(config));
+    return 8 * (gs_slice_room(config) - gs_slice_header_bytes(config));
 }
 
 /* Let a value cost its width, plus the code of its gap if it begins a unit. The gaps of a message cost at most a bit per
@@ -44,7 +39,8 @@ size_t gs_slice_message_bytes(const gs_config_t *config, const gs_facts_t *facts
     const uint32_t progress = slice_capacity_bits(config) - widest - reopening;
     const uint32_t cost = facts->values * config->bits + statistics * (widest - config->bits) +
                           (is_indexed ? gs_units_count(&config->model, config->unit) : 0); /* P <= 2^24 */
-    return (size_t)(cost / progress) * gs_slice_room(config) + slice_header_bytes(config) + (cost % progress + 7) / 8;
+    return (size_t)(cost / progress) * gs_slice_room(config) + gs_slice_header_bytes(config) +
+           (cost % progress + 7) / 8;
 }
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
@@ -266,7 +262,7 @@ static size_t write_slice(gs_node_t *node, cutter_t *cutter, uint8_t *out)
     if (contents.values == 0) {
         return 0;
     }
-    const uint32_t header_bytes = slice_header_bytes(config);
+    const uint32_t header_bytes = gs_slice_header_bytes(config);
     const size_t len = cutter->is_done ? header_bytes + (contents.bits + 7) / 8 : gs_slice_room(config);
     const float scale = gs_quant_scale(&contents.range, config->bits);
     memset(out, 0, len);
@@ -283,7 +279,7 @@ static size_t write_plain_slices(gs_node_t *node, gs_segment_t slice)
 {
     const gs_config_t *config = &node->config;
     const uint32_t bits = config->bits;
-    const uint32_t header_bytes = slice_header_bytes(config);
+    const uint32_t header_bytes = gs_slice_header_bytes(config);
     const uint32_t room = gs_slice_room(config);
     const uint32_t full = slice_capacity_bits(config) / bits;
     const uint32_t end = gs_segment_range(node, slice.part).end;
@@ -331,7 +327,7 @@ size_t gs_slice_encode(gs_node_t *node, uint32_t part, const uint32_t *list, uin
 static void read_slice(const gs_node_t *node, const uint8_t *payload, size_t len, gs_segment_t *slice)
 {
     const gs_config_t *config = &node->config;
-    const uint32_t header_bytes = slice_header_bytes(config);
+    const uint32_t header_bytes = gs_slice_header_bytes(config);
     const uint32_t fields = load_u24(payload + FIELDS_AT);
     *slice = (gs_segment_t){.coding = node->facts.coding,
                             .low_bits = (uint8_t)(fields >> FIELDS_BITS),
@@ -372,7 +368,7 @@ gs_err_t gs_slice_parse(const gs_node_t *node, const uint8_t *payload, size_t le
                         gs_segment_t *slice)
 {
     const gs_config_t *config = &node->config;
-    if (len <= slice_header_bytes(config) || len > gs_slice_room(config) || payload[0] != GS_CODING_SLICE ||
+    if (len <= gs_slice_header_bytes(config) || len > gs_slice_room(config) || payload[0] != GS_CODING_SLICE ||
         payload[1] != config->bits) {
         return GS_ERR_MALFORMED;
     }
@@ -387,7 +383,7 @@ bool gs_slice_find(const gs_node_t *node, const uint8_t *message, size_t len, ui
 {
     const size_t room = gs_slice_room(&node->config);
     const size_t at = fragment * room;
-    if (at >= len || message[at] == GS_SLICE_MISSING) {
+    if (gs_slice_is_missing(message, len, at)) {
         return false;
     }
     read_slice(node, message + at, len - at < room ? len - at : room, slice);

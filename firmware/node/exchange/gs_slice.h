@@ -5,6 +5,7 @@
 #ifndef GS_SLICE_H
 #define GS_SLICE_H
 
+#include "../base/gs_inline.h"
 #include "gs_segment.h"
 
 /* The first byte of a waiting message's slice that has not arrived. No slice begins with it. */
@@ -14,6 +15,18 @@
 static inline uint32_t gs_slice_room(const gs_config_t *config)
 {
     return gs_wire_room(gs_config_frame_bytes(config), config->auth);
+}
+
+/* The bytes of a slice that come before its values. */
+static inline uint32_t gs_slice_header_bytes(const gs_config_t *config)
+{
+    return GS_SLICE_HEADER_BYTES + (config->unit == GS_UNIT_PARAMETER ? 0 : GS_SLICE_SKIP_BYTES);
+}
+
+/* Whether a waiting message lacks the slice that would begin at byte `at`. */
+GS_INLINE bool gs_slice_is_missing(const uint8_t *message, size_t len, size_t at)
+{
+    return at >= len || message[at] == GS_SLICE_MISSING;
 }
 
 /* Whether slices hold running statistics that are wider than their other values. */

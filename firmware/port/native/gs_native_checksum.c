@@ -6,7 +6,7 @@
 /* Polynomials are stored reflected, as in gs_crc.c: the highest bit is the coefficient of x^0. */
 #define CRC_POLYNOMIAL 0xedb88320u
 #define CRC_ONE 0x80000000u
-#define CRC_PIECE 16u /* floats; gs_crc32 is fastest on multiples of this */
+#define CRC_PIECE 512u /* So many floats are worth a call of gs_crc32. */
 
 /* Multiply modulo the CRC's polynomial. */
 static uint32_t crc_multiply(uint32_t a, uint32_t b)

@@ -83,6 +83,14 @@ static inline size_t gs_native_whole_lines(size_t bytes)
     return (bytes + GS_NATIVE_ALIGNMENT - 1) / GS_NATIVE_ALIGNMENT * GS_NATIVE_ALIGNMENT;
 }
 
+/* Free a buffer's memory, unless it is a piece of something larger. */
+static inline void gs_native_release(const gs_native_buffer_t *buffer)
+{
+    if (!buffer->is_piece) {
+        gs_aligned_free(buffer->bytes);
+    }
+}
+
 /* Room for `more` bytes at the end, or NULL. */
 static inline uint8_t *gs_native_extend(gs_native_buffer_t *buffer, size_t more)
 {
@@ -95,9 +103,8 @@ static inline uint8_t *gs_native_extend(gs_native_buffer_t *buffer, size_t more)
         if (buffer->len) {
             memcpy(bytes, buffer->bytes, buffer->len);
         }
-        gs_aligned_free(buffer->bytes);
-        buffer->bytes = bytes;
-        buffer->capacity = capacity;
+        gs_native_release(buffer);
+        *buffer = (gs_native_buffer_t){.bytes = bytes, .len = buffer->len, .capacity = capacity};
     }
     uint8_t *end = buffer->bytes + buffer->len;
     buffer->len += more;
@@ -173,6 +180,10 @@ static inline void gs_native_work_off(gs_node_t *node)
         gs_native_merge_group(native->group);
     }
 }
+
+/* Allocate at least *bytes, in huge pages where the system has them, and set *bytes to the actual size. Huge pages save misses
+   of the TLB and spread evenly over the sets of the caches, but each becomes resident as a whole. gs_aligned_free frees it. */
+void *gs_native_new_huge(size_t *bytes);
 
 /* Decide which of a new node's parts are on a bench, each at a cache line. Returns the bytes that remain for its arena. */
 size_t gs_native_plan_bench(gs_native_t *native, const gs_arena_part_t parts[PARTS], const gs_rules_t *rules);

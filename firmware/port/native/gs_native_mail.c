@@ -106,6 +106,7 @@ void gs_native_free_mail(gs_native_mail_t *mail)
 {
     gs_aligned_free(mail->listed.bytes);
     gs_aligned_free(mail->sorted.bytes);
+    gs_aligned_free(mail->outboxes);
     *mail = (gs_native_mail_t){0};
 }
 

@@ -13,6 +13,7 @@
 #define MEAN_STEP (MEAN_VECTORS * GS_LANES)
 #define MEAN_STRETCH 256u
 #define MEAN_ROW (MEAN_STRETCH + MEAN_STEP) /* With an odd number of steps, the rows use all sets of the cache. */
+#define MEAN_SCALE_AT 8u                    /* in the header of a SEGMENT and of a slice (SPEC.md 10.1, 10.6) */
 
 _Static_assert(MEAN_STEP * sizeof(float) <= GS_NATIVE_ARENA_SLACK, "the last step reads beyond the weights");
 
@@ -99,14 +100,16 @@ void gs_native_defer_mean(gs_lender_t *lender, float own)
 
 /* Some coordinates that lie in one slice, if messages have slices. */
 typedef struct {
-    uint32_t fragment;
+    size_t header_at; /* The offset of that slice in a message, or 0. */
+    size_t values_at;
     uint32_t field; /* The number of the first one's value in the slice. */
     uint32_t first;
     uint32_t count;
     bool is_direct; /* Floats are read from the payloads, so no step may go beyond the last one. */
 } mean_stretch_t;
 
-/* Ask for bytes that the next stretch will need. They may lie beyond the end of the array. */
+/* Ask for bytes that the next stretch will need, which may lie beyond their array. A group has more streams than the processor
+   can follow by itself. */
 GS_INLINE void prefetch_bytes(const void *from, size_t ahead, size_t bytes)
 {
     for (size_t at = 0; at < bytes; at += GS_NATIVE_ALIGNMENT) {
@@ -118,41 +121,40 @@ GS_INLINE void prefetch_bytes(const void *from, size_t ahead, size_t bytes)
 static void open_source(const gs_node_t *node, mean_source_t *source, const mean_stretch_t *stretch, float *row)
 {
     const uint32_t bits = node->config.bits;
-    gs_segment_t segment;
-    source->has_arrived = gs_config_has_slices(&node->config)
-                              ? gs_slice_find(node, source->payload, source->len, stretch->fragment, &segment)
-                              : !gs_segment_parse(node, source->payload, source->len, &segment);
+    /* A message without slices never seems to be missing, since no coding has the number GS_SLICE_MISSING. */
+    source->has_arrived = !gs_slice_is_missing(source->payload, source->len, stretch->header_at);
     source->floats = (const uint8_t *)row;
     if (!source->has_arrived) {
         for (uint32_t c = 0; c < MEAN_STRETCH; ++c) {
             row[c] = -0.0f;
         }
     } else if (stretch->is_direct) {
-        source->floats = segment.values + stretch->field * sizeof(float);
+        source->floats = source->payload + stretch->values_at + stretch->field * sizeof(float);
     } else {
-        gs_quant_load(segment.values, stretch->field, row, stretch->count, segment.scale, bits);
-        prefetch_bytes(segment.values, gs_quant_bytes(stretch->field + stretch->count, bits), MEAN_STRETCH * bits / 8);
+        const uint8_t *values = source->payload + stretch->values_at;
+        const float scale = gs_load_f32(source->payload + stretch->header_at + MEAN_SCALE_AT);
+        gs_quant_load(values, stretch->field, row, stretch->count, scale, bits);
+        prefetch_bytes(values, gs_quant_bytes(stretch->field + stretch->count, bits), MEAN_STRETCH * bits / 8);
     }
 }
 
 /* Write MEAN_STEP values of a mean to `merged`, from place `c` of the stretch on. */
 GS_INLINE void add_step(const gs_native_group_t *group, const mean_t *mean, const mean_stretch_t *stretch, size_t c,
-                        float denominator, float *merged, const bool is_direct)
+                        float denominator, float *merged)
 {
     const mean_term_t *terms = MEAN_ITEMS(mean_term_t, group->terms);
     const mean_source_t *sources = MEAN_ITEMS(mean_source_t, group->sources);
     const float *w = mean->native->node.w + stretch->first + c;
     gs_lanes_t sums[MEAN_VECTORS];
-    prefetch_bytes(w, MEAN_STRETCH * sizeof(float), sizeof sums);
+    if (group->nodes > 1) {
+        prefetch_bytes(w, MEAN_STRETCH * sizeof(float), sizeof sums);
+    }
     GS_UNROLL for (size_t v = 0; v < MEAN_VECTORS; ++v)
     {
         sums[v] = mean->own * gs_lanes_load(w + v * GS_LANES);
     }
     for (size_t i = mean->first_term; i < (size_t)mean->first_term + mean->terms; ++i) {
         const uint8_t *floats = sources[terms[i].source].floats + c * sizeof(float);
-        if (is_direct) {
-            prefetch_bytes(floats, MEAN_STRETCH * sizeof(float), sizeof sums);
-        }
         GS_UNROLL for (size_t v = 0; v < MEAN_VECTORS; ++v)
         {
             gs_lanes_t lanes;
@@ -184,14 +186,10 @@ static void merge_stretch(gs_native_group_t *group, const mean_stretch_t *stretc
                                       : denominator_of(&means[i], MEAN_ITEMS(mean_term_t, group->terms), sources);
     }
     for (uint32_t c = 0; c < stretch->count; c += MEAN_STEP) {
+        /* The last direct step repeats a part of the one before. */
+        const uint32_t from = stretch->is_direct ? gs_min_u32(c, stretch->count - MEAN_STEP) : c;
         for (uint32_t i = 0; i < group->nodes; ++i) {
-            float *own_row = merged + (size_t)i * MEAN_ROW;
-            if (stretch->is_direct) { /* The last step repeats a part of the one before. */
-                const uint32_t from = gs_min_u32(c, stretch->count - MEAN_STEP);
-                add_step(group, &means[i], stretch, from, denominators[i], own_row, true);
-            } else {
-                add_step(group, &means[i], stretch, c, denominators[i], own_row, false);
-            }
+            add_step(group, &means[i], stretch, from, denominators[i], merged + (size_t)i * MEAN_ROW);
         }
     }
     for (uint32_t i = 0; i < group->nodes; ++i) {
@@ -205,11 +203,14 @@ void gs_native_merge_group(gs_native_group_t *group)
     const gs_config_t *config = &MEAN_ITEMS(mean_t, group->means)->native->node.config;
     const uint32_t parameters = config->model.parameters;
     const uint32_t band = gs_config_has_slices(config) ? gs_slice_values(config) : parameters;
+    const uint32_t header_bytes =
+        gs_config_has_slices(config) ? gs_slice_header_bytes(config) : GS_SEGMENT_HEADER_BYTES;
     const size_t bytes = (MEAN_COUNT(mean_source_t, group->sources) + (size_t)group->nodes) * MEAN_ROW * sizeof(float);
     group->rows.len = 0;
     float *rows = memset(gs_native_extend_or_die(&group->rows, bytes), 0, bytes); /* Steps read beyond a stretch. */
     for (mean_stretch_t stretch = {0}; stretch.first < parameters; stretch.first += stretch.count) {
-        stretch.fragment = stretch.first / band;
+        stretch.header_at = (size_t)(stretch.first / band) * gs_slice_room(config);
+        stretch.values_at = stretch.header_at + header_bytes;
         stretch.field = stretch.first % band;
         stretch.count = gs_min_u32(MEAN_STRETCH, gs_min_u32(band - stretch.field, parameters - stretch.first));
         stretch.is_direct = group->nodes == 1 && config->bits == 32 && stretch.count >= MEAN_STEP;

@@ -1,4 +1,4 @@
-/* The benches of the threads (gs_lender.h), and huge pages for them. */
+/* The benches of the threads (gs_lender.h), and huge pages. */
 #include "gs_native_internal.h"
 
 #define HUGE_PAGE_BYTES ((size_t)2 << 20)
@@ -9,9 +9,7 @@
 int madvise(void *address, size_t length, int advice); /* <sys/mman.h> hides both from strict C11. */
 #endif
 
-/* Allocate at least *bytes, in huge pages where the system has them, and set *bytes to the actual size. Huge pages save misses
-   of the TLB and spread evenly over the sets of the caches, but each becomes resident as a whole. */
-static void *new_huge(size_t *bytes)
+void *gs_native_new_huge(size_t *bytes)
 {
 #ifdef __linux__
     if (*bytes >= HUGE_FROM_BYTES) {
@@ -58,7 +56,7 @@ uint8_t *gs_native_fit_bench(gs_native_buffer_t *bench, const gs_native_t *nativ
     const size_t head_bytes = gs_native_whole_lines(sizeof(bench_head_t));
     size_t bytes = head_bytes + native->bench_bytes;
     if (bench->capacity < bytes) {
-        uint8_t *larger = new_huge(&bytes);
+        uint8_t *larger = gs_native_new_huge(&bytes);
         if (!larger) {
             return NULL;
         }

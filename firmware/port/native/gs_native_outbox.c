@@ -85,3 +85,20 @@ void gs_native_put_aside(gs_native_t *native)
     native->outbox.payloads.len = 0;
     native->put_aside = sent;
 }
+
+void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, gs_native_mail_t *mail)
+{
+    const gs_node_t *node = &nodes[0]->node;
+    gs_native_free_mail(mail);
+    if (node->config.pace != GS_PACE_LOCKSTEP || node->facts.coding != GS_CODING_RANGE ||
+        node->facts.values < node->config.model.parameters) {
+        return;
+    }
+    const size_t each = gs_native_whole_lines(GS_NATIVE_ALIGNMENT + node->message_bytes);
+    size_t bytes = count * each;
+    mail->outboxes = gs_native_new_huge(&bytes);
+    for (size_t i = 0; mail->outboxes && i < count; ++i) { /* A round begins by swapping a node's two outboxes. */
+        nodes[i]->put_aside.payloads =
+            (gs_native_buffer_t){.bytes = mail->outboxes + i * each, .capacity = each, .is_piece = true};
+    }
+}

@@ -6,8 +6,7 @@
 #include "gs_native_internal.h"
 
 #define LOOKS 256u /* for work, between looks at the clock */
-/* A node with fewer messages shares too few of them with other nodes, so it merges alone and stays in the cache. */
-#define GROUP_FROM_MESSAGES 8u
+#define GROUP_FROM_READERS 6u
 
 /* Hand a node a control message. */
 static gs_err_t control(gs_node_t *node, uint8_t type, uint32_t round, uint32_t seq, const uint8_t *payload,
@@ -74,12 +73,14 @@ static bool is_long(const struct timespec *since)
     return ns < 0 || ns > 1000000; /* clocks may be set back */
 }
 
-/* The size of groups that gives all threads the same number of nodes. */
-static size_t group_size(const gs_native_work_t *work)
+/* The size of groups for nodes that merge so many messages each. It gives all threads the same number of nodes. If a message
+   would have few readers in a group, nodes merge alone, which keeps each in the cache. */
+static size_t group_size(const gs_native_work_t *work, size_t messages)
 {
     const size_t share = (work->count + work->threads - 1) / work->threads;
     const size_t groups = (share + GS_NATIVE_GROUP_MAX - 1) / GS_NATIVE_GROUP_MAX;
-    return (share + groups - 1) / groups;
+    const size_t size = (share + groups - 1) / groups;
+    return messages * size >= GROUP_FROM_READERS * work->count ? size : 1;
 }
 
 /* Serve the next node or, if it merges many whole models, a group of nodes. Returns false if none was left. */
@@ -108,7 +109,7 @@ static bool serve_some(gs_native_work_t *work, gs_native_buffer_t *bench)
         } else {
             note_done(work, i);
         }
-    } while (count > 0 && native->group->messages >= GROUP_FROM_MESSAGES && served < group_size(work));
+    } while (count > 0 && served < group_size(work, native->group->messages));
     if (count > 0) {
         gs_native_merge_group(native->group);
     }
