@@ -4,8 +4,6 @@
 #define GS_RULES_MATH_H
 
 #include "gs_rules.h"
-#include "gs_rules_pairs.h"
-#include "gs_rules_sums.h"
 
 /* --- whole numbers that are certain to fit 32 bits -------------------------------------------------------------- */
 

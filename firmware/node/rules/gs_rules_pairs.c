@@ -1,6 +1,9 @@
 /* Model 0 is the node's own, and model m + 1 is waiting message m. The table and the room to fill it are in node->robust. */
+#include "gs_rules_pairs.h"
+
 #include "../exchange/gs_tile.h"
 #include "gs_rules_internal.h"
+#include "gs_rules_sums.h"
 
 #if GS_LANES > 1
 

@@ -174,6 +174,8 @@ class ClassWriter:
         return "\n".join([f"static void {name}_{self._prefix}(gs_rules_node_t *node)", "{", *lines, "}", ""])
 
 
+# A file includes these only if it uses their macros.
+_OPTIONAL_HEADERS: Final = {"GS_RULES_PAIRS_": "gs_rules_pairs.h", "GS_RULES_SUM_": "gs_rules_sums.h"}
 # What an author writes may be needless, like x == x; that does not make it wrong.
 _HEAD: Final = (
     "",
@@ -195,6 +197,7 @@ def source(classes: dict[str, tuple[ReadClass, int]], hash_: int) -> str:
         writer = ClassWriter(read, role, own)
         lines += writer.parts()
         table.append(f"    .{role} =\n        {{\n{writer.table()}        }},\n")
+    lines[2:2] = [f'#include "{name}"' for macro, name in _OPTIONAL_HEADERS.items() if any(macro in c for c in lines)]
     return "\n".join([*lines, "".join([*table, "};\n"])])
 
 
