@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._network.frames import Frames, FrameTable
 from gossamer.job import Job
 from gossamer.native._core import core_path
 from gossamer.twin_sim.native_nodes import NativeNodes
@@ -89,10 +90,16 @@ class DraftNodes(NativeNodes):
         return sent
 
     def take(self, node: int, frame: bytes) -> Sequence[bytes]:
-        """Let a free-running node work one frame off; return what it sent."""
+        """Let a free-running node work a control frame off; return what it sent."""
         sent = super().take(node, frame)
         self._raise_error()
         return sent
+
+    def take_data(self, table: FrameTable, frames: Frames) -> list[tuple[int, list[bytes]]]:
+        """Give data frames to free-running nodes; return what they answered."""
+        answers = super().take_data(table, frames)
+        self._raise_error()
+        return answers
 
     def _do(self, work: Any, nodes: NDArray[np.int64]) -> None:
         if self._threads == 1:

@@ -18,6 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network import Timetable
+from gossamer._network.frames import Frames, FrameTable
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job
 from gossamer.link._events import ENDLESS, EventClock, let_leave
@@ -25,7 +26,8 @@ from gossamer.link._in_process import InProcess
 from gossamer.link._states import StateLog
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.spec.constants import DATA_TYPE_MIN, KEY_BYTES, MessageType
+from gossamer.spec.constants import KEY_BYTES, MessageType
+from gossamer.spec.image import shard_bytes
 from gossamer.spec.wire import Header
 from gossamer.timing._timeline import Timeline
 from gossamer.timing._workload import Workload
@@ -57,12 +59,8 @@ class VirtualTime(EventClock, InProcess):
         self._fresh = True
 
     def send(self, node: int, frames: Sequence[bytes]) -> None:
-        """Let a node take frames now; what it answers is heard when it has done the work."""
+        """Let a node take control frames now; what it answers is heard when it has done the work."""
         for frame in frames:
-            if frame[1] >= DATA_TYPE_MIN:  # Its time is charged at COMMIT.
-                if answers := self._nodes.take(node, frame):
-                    self._events.put(self.now_s, (node, answers))
-                continue
             head = Header.of(frame)
             answers, work_s = self._work(node, frame, head)
             if work_s == math.inf:
@@ -73,6 +71,15 @@ class VirtualTime(EventClock, InProcess):
                 self._events.put(when_s, (node, answers if done else None))
             if self.on_commit is not None and head.type == _COMMIT and done:
                 self.on_commit(node, head.round)
+
+    def deliver(self, table: FrameTable, frames: Frames) -> None:
+        """Let nodes take data frames now. Their time is charged at COMMIT."""
+        for answer in self._nodes.take_data(table, frames):
+            self._events.put(self.now_s, answer)
+
+    def is_lent(self, message: bytes) -> bool:
+        """Tell whether a message waits in the FIFO of its receiver."""
+        return self._nodes.is_lent(message)
 
     def _work(self, node: int, frame: bytes, head: Header) -> tuple[Sequence[bytes], float]:
         """Give a node a control message; return its answers and how long it works, or infinity if it leaves."""
@@ -143,6 +150,8 @@ class EventPlace:
         """Begin; a run that was interrupted too, which comes to the same rows again."""
         nodes = self._job.experiment.experiment.nodes
         self._nodes.open([(b"", b"")] * nodes)
+        for node in range(nodes):
+            self._nodes.preload(node, shard_bytes(node, *self._job.shards[node], int(self._job.config["feature_type"])))
         first = self._coordinator.start(0)
         self._reported = {node: self._nodes.weights_of(node).copy() for node in self._leaving}
         return first

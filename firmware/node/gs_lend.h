@@ -11,7 +11,8 @@
 gs_err_t gs_node_on_message(gs_node_t *node, const gs_frame_t *message);
 
 /* Take one frame of a data message, under the same conditions. Its payload is a piece of the whole message's, which is not
-   copied to be joined, so all data that the node receives in frames must come this way. Needs GS_SIMULATOR. */
+   copied to be joined, so all data that the node receives in frames must come this way. The node must be a lender. In a
+   build without vectors, the port defines this function. */
 gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame);
 
 /* As gs_node_on_frame, for a frame that nobody can have changed or forged: its tag is not checked. */

@@ -4,6 +4,7 @@
 #include "exchange/gs_pull.h"
 #include "gs_lean.h"
 #include "gs_lend.h"
+#include "gs_lender.h"
 #include "methods/gs_liar.h"
 #include "methods/gs_private.h"
 #include "methods/gs_scoring.h"
@@ -509,15 +510,18 @@ gs_err_t gs_node_on_message(gs_node_t *node, const gs_frame_t *message)
     return err;
 }
 
-#ifdef GS_SIMULATOR
+#if GS_LANES > 1
 gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame)
 {
     const gs_config_t *config = &node->config;
     const uint32_t overhead = config->mtu - gs_wire_room(config->mtu, config->auth);
     uint8_t *const own_bytes = node->reassembly.bytes;
+    gs_lender_of(node)->has_fragment = true;
     node->reassembly.bytes = NULL;
-    node->lending = !gs_config_has_slices(config) && !gs_config_is_frugal(config); /* Those use each frame at once. */
+    /* With slices, and in a frugal node, `lending` means that the frame holds a whole message. */
+    node->lending = frame->fragments == 1 || !(gs_config_has_slices(config) || gs_config_is_frugal(config));
     const gs_err_t err = accept_frame(node, frame, 1, frame->len + overhead);
+    gs_lender_of(node)->has_fragment = false;
     node->reassembly.bytes = own_bytes;
     node->lending = false;
     node->is_small = false;

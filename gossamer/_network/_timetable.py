@@ -20,7 +20,7 @@ _Source = Callable[[int, int], _State]  # of a node at a time
 
 
 class Timetable:
-    """Tell when nodes are awake (`gossamer._network.medium.Presence`): when every one of the causes lets them be."""
+    """Tell when nodes are awake (`gossamer._network.presence.Presence`): when every one of the causes lets them be."""
 
     def __init__(self, experiment: Experiment) -> None:
         head, churn, duty = experiment.experiment, experiment.churn, experiment.duty
@@ -37,7 +37,7 @@ class Timetable:
 
     def awake(self, node: int, now_s: float) -> bool:
         """Whether a node computes, hears and can send."""
-        return not self._sources or self._state(node, _ns(now_s))[0]
+        return not self._sources or self.state(node, _ns(now_s))[0]
 
     def wakes_s(self, node: int, now_s: float) -> float:
         """Return when it does, from a time on; infinity: never again."""
@@ -53,7 +53,7 @@ class Timetable:
             gone_ns, at_ns = at_ns, self._wakes(node, at_ns)
             if at_ns >= _NEVER:
                 return gone_ns / 1e9, False
-            _, until_ns = self._state(node, at_ns)
+            _, until_ns = self.state(node, at_ns)
             if until_ns - at_ns >= left_ns:
                 return (at_ns + left_ns) / 1e9, True
             left_ns -= until_ns - at_ns
@@ -72,14 +72,8 @@ class Timetable:
             at_ns = until_ns
         return awake_ns / 1e9
 
-    def _wakes(self, node: int, at_ns: int) -> int:
-        awake, until_ns = self._state(node, at_ns)
-        while not awake and until_ns < _NEVER:
-            at_ns = until_ns
-            awake, until_ns = self._state(node, at_ns)
-        return at_ns if awake else _NEVER
-
-    def _state(self, node: int, at_ns: int) -> _State:
+    def state(self, node: int, at_ns: int) -> _State:
+        """Return whether a node is awake, and a later time before which that does not change."""
         awake_ns, asleep_ns = _NEVER, 0
         for source in self._sources:
             awake, until_ns = source(node, at_ns)
@@ -88,6 +82,13 @@ class Timetable:
             else:
                 asleep_ns = max(asleep_ns, until_ns)
         return (False, asleep_ns) if asleep_ns else (True, awake_ns)
+
+    def _wakes(self, node: int, at_ns: int) -> int:
+        awake, until_ns = self.state(node, at_ns)
+        while not awake and until_ns < _NEVER:
+            at_ns = until_ns
+            awake, until_ns = self.state(node, at_ns)
+        return at_ns if awake else _NEVER
 
 
 class _Duty:

@@ -13,175 +13,244 @@ from __future__ import annotations
 
 import math
 from collections import Counter, deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping
 from functools import cache
-from typing import Any, NamedTuple
+from itertools import groupby
+from operator import attrgetter
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network._channel import Channel
+from gossamer._network._frame_agenda import FrameAgenda
+from gossamer._network._turns import Outcome, SenderQueues, Turns
 from gossamer._network.agenda import Agenda
-from gossamer._network.medium import Presence
-from gossamer._network.shaping import ROUTE, LinkModel
+from gossamer._network.frames import NO_FRAMES, Batch, Frames, joined, receivers_of
+from gossamer._network.presence import Presence, PresenceCache
+from gossamer._network.shaping import LinkModel
 from gossamer.experiment import Experiment
 
-
-class _Queued(NamedTuple):
-    """A frame in its sender's queue, with what [link] will do to it."""
-
-    frame: bytes
-    receiver: int
-    copies: list[bytes]
-    delay_s: float
+_PLANNED_MIN: Final = 256  # A plan of fewer turns would hardly take less time.
+_PLANNED_MAX: Final = 8192  # The arrays of more would not fit the cache.
 
 
 class WifiQueue:
     """One channel without collisions (`gossamer._network.medium.Medium`), which counts time in whole nanoseconds.
 
     A frame is lost only if [link] drops it, or if its receiver is away. It then takes a turn for each of its retries.
+    Turns are planned ahead, and a plan is cut short when another sender joins.
     """
 
     def __init__(self, experiment: Experiment, links: LinkModel, presence: Presence) -> None:
         channel, nodes = Channel.of(experiment.radio), experiment.experiment.nodes
-        self.lost: list[bytes] = []
+        self.lost: list[Frames] = []
         self.idle: list[int] = []
         self._links = links
         self._presence = presence
-        self._retries = channel.options.retries
+        self._presence_at_arrival = PresenceCache(presence, nodes)
         self._turn_ns = cache(channel.turn_ns)
-        self._queues: list[deque[_Queued]] = [deque() for _ in range(nodes)]
-        self._failures = [0] * nodes  # Of the first frame in each queue.
-        self._turns: deque[int] = deque()  # The first of these nodes has the channel.
+        self._queues = SenderQueues(nodes, channel.options.retries, presence, may_drop=links.changes_frames)
+        self._holding: set[int] = set()  # The nodes whose queues are not empty.
+        self._ring: deque[int] = deque()  # The first of these nodes has the channel.
+        self._turns: Turns | None = None  # None while the channel is idle.
         self._turn_ends_ns: float = math.inf
-        self._receiver_was_awake = True  # When the present turn began.
+        self._planned = _PLANNED_MIN  # The most turns of the next plan.
         self._sleepers: Agenda[int] = Agenda()  # Nodes with frames, by the nanosecond at which they wake.
-        self._under_way: Agenda[_Queued] = Agenda()  # By the nanosecond at which their delay ends.
-        self._arrived: deque[tuple[int, bytes]] = deque()
-        self._next_ns: float = math.inf
-        self._sending_ns = [0] * nodes
-        self._airtime_ns = 0
+        # By twice the nanosecond of their arrival, plus 1 for those with a delay, which come after one without.
+        self._delayed = FrameAgenda()
+        self._arrived: list[Frames] = []
+        self._sending_ns = np.zeros(nodes, np.int64)  # Since the run began.
+        self._reported_ns = [0] * nodes
         self._count: Counter[str] = Counter()
-
-    @property
-    def next_s(self) -> float:
-        """The time of the next event, or 0 if a frame has arrived."""
-        return 0.0 if self._arrived else self._next_ns / 1e9
 
     @property
     def facts(self) -> Mapping[str, Any]:
         """The frames by what became of them, and the time for which all senders together have transmitted."""
-        return {"airtime_s": self._airtime_ns / 1e9, **dict(sorted(self._count.items()))}
+        self._charge()
+        return {"airtime_s": int(self._sending_ns.sum()) / 1e9, **dict(sorted((+self._count).items()))}
 
-    def offer(self, frame: bytes, now_s: float) -> None:
-        """Put a frame at the end of its sender's queue."""
-        self.offer_all([frame], now_s)
+    def next_s(self, skip_until_s: float = 0.0) -> float:
+        """Return when a turn ends, a sender wakes or a delay is over, or 0 if a frame has arrived."""
+        if self._arrived:
+            return 0.0
+        turns = self._turns
+        stop_ns = min(self._sleepers.next_s, _halved(self._delayed.next_urgent))
+        if turns is not None:
+            stop = min(turns.stops[0], turns.count - 1) if turns.stops else turns.count - 1
+            stop_ns = min(stop_ns, turns.ends_ns.item(stop))
+        if stop_ns / 1e9 <= skip_until_s:
+            return stop_ns / 1e9
+        limit_ns = int(skip_until_s * 1e9) - 1
+        next_ns = min(stop_ns, self._turn_ends_ns, _halved(self._delayed.next))
+        if turns is not None and self._turn_ends_ns <= limit_ns:
+            next_ns = turns.ends_ns.item(turns.ends_ns.searchsorted(limit_ns, "right") - 1)
+        return max(next_ns, _halved(self._delayed.last_until(2 * limit_ns + 1))) / 1e9
 
-    def offer_all(self, frames: Sequence[bytes], now_s: float) -> None:
-        """Do the same with several frames, whose fates and delays are drawn together."""
+    def offer(self, batch: Batch, now_s: float) -> None:
+        """Put frames at the ends of their senders' queues."""
         now_ns = round(now_s * 1e9)
         self._advance(now_ns)
-        routes = list(map(ROUTE.unpack_from, frames))
-        drawn = zip(frames, routes, self._links.fates(frames, routes), self._links.delays_s(routes), strict=True)
-        for frame, (sender, receiver, _, _), copies, delay_s in drawn:
-            if not self._queues[sender]:
-                self._turns.append(sender)
-            self._queues[sender].append(_Queued(frame, receiver, copies, delay_s))
-        self._schedule(now_ns)
+        frames, delays_us = self._links.draw(batch)
+        columns = np.empty((4, len(frames)), np.int64)
+        columns[0] = frames
+        columns[1:3] = batch.by_length(self._turn_ns)
+        columns[3] = 0 if delays_us is None else 1000 * delays_us
+        end, joining = 0, []
+        for sender, trains in groupby(batch.trains, attrgetter("src")):
+            first, end = end, end + sum([train.frames for train in trains])
+            if (turns := self._turns) is not None:
+                self._queues.dequeue(turns)
+                if sender in self._holding:
+                    turns.emptying = deque(turn for turn in turns.emptying if turns.senders[turn] != sender)
+            self._queues.append(sender, columns[:, first:end])
+            if sender not in self._holding:
+                self._holding.add(sender)
+                joining.append(sender)
+        self._join(joining, now_ns)
 
-    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
-        """Advance to a time, and yield the frames that have arrived, each with its receiver."""
-        self._advance(round(now_s * 1e9))
-        while self._arrived:
-            yield self._arrived.popleft()
+    def skipped(self, before_s: float) -> Frames:
+        """Return the frames that have arrived before a time."""
+        before_ns = round(before_s * 1e9)
+        return self._arrivals(before_ns if before_ns / 1e9 < before_s else before_ns - 1)
+
+    def arrivals(self, now_s: float) -> Frames:
+        """Advance to a time, and return the frames that have arrived."""
+        return self._arrivals(round(now_s * 1e9))
+
+    def under_way(self) -> Frames:
+        """Return the frames that wait for a turn, or for the end of their delay."""
+        if self._turns is not None:
+            self._queues.dequeue(self._turns)
+        return joined([self._queues.frames(), *self._delayed.frames(), *self._arrived])
 
     def holds(self, node: int) -> bool:
         """Whether a node's queue is not empty."""
-        return bool(self._queues[node])
+        return node in self._holding
 
     def take_sending_s(self, node: int) -> tuple[float, float]:
         """Return how long a node has transmitted since the last call, twice: it has one transmitter for all links."""
-        sending_s = self._sending_ns[node] / 1e9
-        self._sending_ns[node] = 0
+        self._charge()
+        sending_ns = self._sending_ns.item(node)
+        sending_s = (sending_ns - self._reported_ns[node]) / 1e9
+        self._reported_ns[node] = sending_ns
         return sending_s, sending_s
 
     def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
         """Return all listed peers, since the access point reaches everybody."""
         return listed
 
+    def _arrivals(self, now_ns: int) -> Frames:
+        self._advance(now_ns)
+        if not self._arrived:
+            return NO_FRAMES
+        arrived, self._arrived = self._arrived, []
+        return joined(arrived)
+
     def _advance(self, now_ns: int) -> None:
-        while (at_ns := self._next_ns) <= now_ns:
-            if at_ns == self._turn_ends_ns:
-                self._end_turn(at_ns)
-            elif at_ns == self._sleepers.next_s:
-                self._turns.extend(self._sleepers.due(at_ns))
+        while min(self._turn_ends_ns, wakes_ns := self._sleepers.next_s) <= now_ns:
+            if self._turns is not None and self._turn_ends_ns <= wakes_ns:
+                self._end_turns(self._turns, min(now_ns, wakes_ns))
             else:
-                for queued in self._under_way.due(at_ns):
-                    self._arrive(queued, at_ns)
-            self._schedule(at_ns)
+                self._join(list(self._sleepers.due(wakes_ns)), int(wakes_ns))
+        if self._delayed.next <= 2 * now_ns + 1:
+            times, frames = self._delayed.due(2 * now_ns + 1)
+            if not self._presence_at_arrival.is_always_awake:
+                is_heard = self._presence_at_arrival.awake(receivers_of(frames), times >> 1)
+                self._lose(frames[~is_heard], "asleep")
+                frames = frames[is_heard]
+            self._arrive(frames)
 
-    def _schedule(self, now_ns: float) -> None:
-        """Give an idle channel to the next node that is awake, and find the next event."""
-        while self._turn_ends_ns == math.inf and self._turns:
-            if self._presence.awake(self._turns[0], now_ns / 1e9):
-                self._begin_turn(now_ns)
-            else:
-                self._postpone(self._turns.popleft(), now_ns)
-        self._next_ns = min(self._turn_ends_ns, self._sleepers.next_s, self._under_way.next_s)
+    def _join(self, senders: list[int], now_ns: int) -> None:
+        """Let senders wait behind all others, whose next turns therefore stay as planned."""
+        if self._turns is not None and senders:
+            self._turns.count = min(self._turns.count, self._turns.ended + len(self._ring))
+        self._ring += senders
+        if self._turns is None:
+            self._plan(now_ns)
 
-    def _begin_turn(self, now_ns: float) -> None:
-        sender = self._turns[0]
-        queued = self._queues[sender][0]
-        transmit_ns, turn_ns = self._turn_ns(len(queued.frame))
-        self._turn_ends_ns = now_ns + turn_ns
-        self._receiver_was_awake = self._presence.awake(queued.receiver, now_ns / 1e9)
-        self._sending_ns[sender] += transmit_ns
-        self._airtime_ns += transmit_ns
-        self._count["sent"] += 1
-
-    def _end_turn(self, now_ns: float) -> None:
-        self._turn_ends_ns = math.inf
-        sender = self._turns.popleft()
-        queue = self._queues[sender]
-        is_heard = self._receiver_was_awake and self._presence.awake(queue[0].receiver, now_ns / 1e9)
-        if is_heard and queue[0].copies:
-            self._failures[sender] = 0
-            self._forward(queue.popleft(), now_ns)
-        elif self._failures[sender] < self._retries:
-            self._failures[sender] += 1
-            self._count["repeated"] += 1
-        else:
-            self._failures[sender] = 0
-            self._lose(queue.popleft(), "lost" if is_heard else "asleep")
-        if queue:
-            self._turns.append(sender)
-        else:
-            self.idle.append(sender)
-
-    def _forward(self, queued: _Queued, now_ns: float) -> None:
-        if queued.delay_s:
-            self._under_way.put(now_ns + round(queued.delay_s * 1e9), queued)
-        else:
-            self._arrive(queued, now_ns)
-
-    def _arrive(self, queued: _Queued, now_ns: float) -> None:
-        if not self._presence.awake(queued.receiver, now_ns / 1e9):
-            self._lose(queued, "asleep")
+    def _plan(self, now_ns: int) -> None:
+        """Give an idle channel to the next node that is awake."""
+        ring = self._ring
+        while ring and not self._presence.awake(ring[0], now_ns / 1e9):
+            self._postpone(ring.popleft(), now_ns)
+        if not ring:
+            self._turn_ends_ns = math.inf
             return
-        self._count["arrived"] += 1
-        for copy in queued.copies:
-            self._arrived.append((queued.receiver, copy))
+        senders = np.fromiter(ring, np.int64, min(len(ring), self._planned))
+        self._turns = self._queues.plan(senders, max(1, self._planned // len(ring)), now_ns)
+        self._turn_ends_ns = self._turns.ends_ns.item(0)
 
-    def _postpone(self, sender: int, now_ns: float) -> None:
+    def _end_turns(self, turns: Turns, until_ns: float) -> None:
+        """End the planned turns up to a time, and plan more if none is left."""
+        end = min(int(turns.ends_ns.searchsorted(until_ns, "right")), turns.count)
+        self._forward(turns, slice(turns.ended, end))
+        while turns.emptying and (turn := turns.emptying[0]) < end:
+            self._ring.rotate(turns.ended - turn)
+            self._let_idle(self._ring.popleft())
+            turns.ended = turns.emptying.popleft() + 1
+        self._ring.rotate(turns.ended - end)
+        turns.ended = end
+        while turns.stops and turns.stops[0] < end:
+            turns.stops.popleft()
+        if end < turns.count:
+            self._turn_ends_ns = turns.ends_ns.item(end)
+            return
+        self._charge()
+        self._queues.dequeue(turns)
+        self._turns = None
+        self._planned = min(max(2 * end, _PLANNED_MIN), _PLANNED_MAX)
+        self._plan(turns.ends_ns.item(end - 1))
+
+    def _forward(self, turns: Turns, span: slice) -> None:
+        """Let the frames of some turns be lost, arrive, or begin their delay."""
+        which: slice | NDArray[np.int64] = span
+        if turns.outcomes is not None:
+            outcomes = turns.outcomes[span]
+            counts = np.bincount(outcomes, minlength=len(Outcome)).tolist()
+            self._count["repeated"] += counts[Outcome.REPEATED]
+            for outcome in (Outcome.LOST, Outcome.ASLEEP):
+                if counts[outcome]:
+                    self._lose(turns.frames[span][outcomes == outcome], outcome.name.lower())
+            which = span.start + (outcomes == Outcome.FORWARDED).nonzero()[0]
+        if self._links.delays:
+            delays_ns = turns.delays_ns[which]
+            self._delayed.put(2 * (turns.ends_ns[which] + delays_ns) + (delays_ns > 0), turns.frames[which])
+        else:
+            self._arrive(turns.frames[which])
+
+    def _charge(self) -> None:
+        """Count the turns that have begun, and their times of transmission."""
+        if (turns := self._turns) is not None and turns.charged < (begun := min(turns.ended + 1, turns.count)):
+            span = slice(turns.charged, begun)
+            np.add.at(self._sending_ns, turns.senders[span], turns.transmit_ns[span])
+            self._count["sent"] += begun - turns.charged
+            turns.charged = begun
+
+    def _postpone(self, sender: int, now_ns: int) -> None:
         """Let a node that is away queue again when it returns. If it never does, its frames are lost."""
         wakes_s = self._presence.wakes_s(sender, now_ns / 1e9)
         if wakes_s < math.inf:
             self._sleepers.put(max(now_ns + 1, round(wakes_s * 1e9)), sender)
             return
-        while self._queues[sender]:
-            self._lose(self._queues[sender].popleft(), "unsent")
+        self._lose(self._queues.take(sender)[0], "unsent")
+        self._let_idle(sender)
+
+    def _let_idle(self, sender: int) -> None:
+        self._holding.remove(sender)
         self.idle.append(sender)
 
-    def _lose(self, queued: _Queued, reason: str) -> None:
-        self._count[reason] += 1
-        self.lost.append(queued.frame)
+    def _arrive(self, frames: Frames) -> None:
+        if len(frames):
+            self._count["arrived"] += len(frames)
+            self._arrived.append(frames)
+
+    def _lose(self, frames: Frames, reason: str) -> None:
+        if len(frames):
+            self._count[reason] += len(frames)
+            self.lost.append(frames)
+
+
+def _halved(time: float) -> float:
+    """Return the nanosecond of a time of `_delayed`, which may be infinite."""
+    return time if math.isinf(time) else time // 2

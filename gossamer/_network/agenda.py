@@ -17,6 +17,10 @@ class Agenda[Item]:
     def __len__(self) -> int:
         return len(self._heap)
 
+    def __iter__(self) -> Iterator[Item]:
+        """Yield all items, in no particular order."""
+        return (item for _, _, item in self._heap)
+
     @property
     def next_s(self) -> float:
         """Return the time of the next item; infinity if there is none."""

@@ -1,68 +1,59 @@
-"""Say what carries data frames between free nodes, and who is there to take them."""
+"""Say what carries data frames between free nodes, and carry them on separate links."""
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._network._frame_agenda import FrameAgenda
 from gossamer._network.agenda import Agenda
+from gossamer._network.frames import LOST, NO_FRAMES, Batch, Frames, joined, receivers_of
+from gossamer._network.presence import Presence, PresenceCache
 from gossamer._network.shaping import LinkModel
-
-
-class Presence(Protocol):
-    """Tell when nodes are there, in seconds since the first round began."""
-
-    def awake(self, node: int, now_s: float) -> bool:
-        """Whether a node hears and can send."""
-        ...
-
-    def wakes_s(self, node: int, now_s: float) -> float:
-        """Return when it does, from a time on; infinity: never again."""
-        ...
-
-
-class AlwaysThere:
-    """Be the presence of nodes that never sleep and never leave."""
-
-    def awake(self, node: int, now_s: float) -> bool:
-        """Say yes."""
-        return True
-
-    def wakes_s(self, node: int, now_s: float) -> float:
-        """Return the time itself."""
-        return now_s
 
 
 class Medium(Protocol):
     """Carry data frames. Owns no clock: times are in seconds since the first round began, and never run back.
 
     `lost` are the frames that will not arrive, `idle` the nodes that held frames and have sent the last of them;
-    whoever heeds them clears them.
+    whoever heeds them clears them. Frames that arrive have the flags of their fate, and a duplicated one comes once.
     """
 
-    lost: list[bytes]
+    lost: list[Frames]
     idle: list[int]
-
-    @property
-    def next_s(self) -> float:
-        """Return when `arrivals` is to be asked next; infinity if nothing is under way."""
-        ...
 
     @property
     def facts(self) -> Mapping[str, Any]:
         """Tell what became of the frames (JSON values)."""
         ...
 
-    def offer(self, frame: bytes, now_s: float) -> None:
-        """Take a frame from its source."""
+    def next_s(self, skip_until_s: float = 0.0) -> float:
+        """Return when `arrivals` is to be asked next; infinity if nothing is under way.
+
+        That is the time of the next event, or of a later one up to `skip_until_s`. But no event is skipped at which a
+        node becomes idle or an URGENT frame arrives.
+        """
         ...
 
-    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
-        """Go on until now; yield the frames that have arrived, each with its node, in order of arrival."""
+    def offer(self, batch: Batch, now_s: float) -> None:
+        """Take frames from their sources."""
+        ...
+
+    def skipped(self, before_s: float) -> Frames:
+        """Return what `arrivals` would have returned at the skipped events before a time, which is up to `next_s`."""
+        ...
+
+    def arrivals(self, now_s: float) -> Frames:
+        """Go on until now; return the frames that have arrived, in order of arrival."""
+        ...
+
+    def under_way(self) -> Frames:
+        """Return all frames that have neither arrived nor been lost."""
         ...
 
     def holds(self, node: int) -> bool:
@@ -75,62 +66,66 @@ class Medium(Protocol):
 
 
 class Links:
-    """Be the links of the experiment (`Medium`): each pair of nodes has its own, with bandwidth, delay and losses.
+    """The links of the experiment (`Medium`): each pair of nodes has its own, with bandwidth, delay and losses.
 
     A node holds its frames until its slowest link has sent them; their delay is not waited for.
     """
 
-    def __init__(self, shaper: LinkModel, presence: Presence) -> None:
-        self.lost: list[bytes] = []
+    def __init__(self, shaper: LinkModel, presence: Presence, nodes: int) -> None:
+        self.lost: list[Frames] = []
         self.idle: list[int] = []
         self._links = shaper
-        self._presence = presence
-        self._under_way: Agenda[tuple[int, list[bytes]]] = Agenda()  # node, copies of a frame
+        self._presence = PresenceCache(presence, nodes)
+        self._under_way = FrameAgenda()
         self._missed = 0
-        self._sending: Agenda[int] = Agenda()  # the source of each frame that is not sent yet
-        self._unsent: Counter[int] = Counter()  # by source
+        self._sending: Agenda[int] = Agenda()  # The sources of some frames that are not sent, such as all last ones.
+        self._unsent: Counter[int] = Counter()  # How many of those each source has.
         self._began_s: dict[int, float] = {}  # by source that is sending
         self._sending_s: defaultdict[int, float] = defaultdict(float)  # by source
-
-    @property
-    def next_s(self) -> float:
-        """Return when the next frame is sent, or arrives."""
-        return min(self._sending.next_s, self._under_way.next_s)
 
     @property
     def facts(self) -> Mapping[str, Any]:
         """Count the frames that came while their node was away."""
         return {"frames_missed": self._missed}
 
-    def offer(self, frame: bytes, now_s: float) -> None:
-        """Put a frame under way, or lose it."""
-        self.offer_all([frame], now_s)
+    def next_s(self, skip_until_s: float = 0.0) -> float:
+        """Return when a frame is sent, or arrives."""
+        stop_s = min(self._sending.next_s, self._under_way.next_urgent)
+        if stop_s <= skip_until_s:
+            return stop_s
+        return min(stop_s, max(self._under_way.next, self._under_way.last_until(skip_until_s)))
 
-    def offer_all(self, frames: Sequence[bytes], now_s: float) -> None:
-        """Do the same with several frames, which takes hardly longer than with one if their fates are drawn."""
-        for frame, (src, dst, sent_s, arrival_s, copies) in zip(frames, self._links.carry(frames, now_s), strict=True):
-            self._sending.put(sent_s, src)
-            self._unsent[src] += 1
-            self._began_s.setdefault(src, now_s)
-            if copies:
-                self._under_way.put(arrival_s, (dst, copies))
-            else:
-                self.lost.append(frame)
+    def offer(self, batch: Batch, now_s: float) -> None:
+        """Put frames under way, or lose them."""
+        sent_s: list[float] = []
+        for train in batch.trains:
+            own_s = self._links.send(train, now_s)
+            sent_s += own_s
+            self._began_s.setdefault(train.src, now_s)
+            self._await_sending(train.src, own_s, now_s)
+        frames, delays_us = self._links.draw(batch)
+        arrivals_s = np.array(sent_s) if delays_us is None else sent_s + delays_us / 1e6
+        if self._links.changes_frames and (is_lost := frames & LOST != 0).any():
+            self.lost.append(frames[is_lost])
+            frames, arrivals_s = frames[~is_lost], arrivals_s[~is_lost]
+        self._under_way.put(arrivals_s, frames)
 
-    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
-        """Yield what has arrived; what comes to nobody is lost."""
+    def skipped(self, before_s: float) -> Frames:
+        """Return what has arrived before a time."""
+        return self._arrive(math.nextafter(before_s, -math.inf))
+
+    def arrivals(self, now_s: float) -> Frames:
+        """Return what has arrived; what comes to nobody is lost."""
         for node in self._sending.due(now_s):
             self._unsent[node] -= 1
             if not self._unsent[node]:
                 self.idle.append(node)
                 self._sending_s[node] += now_s - self._began_s.pop(node)
-        for node, copies in self._under_way.due(now_s):
-            if self._presence.awake(node, now_s):
-                for frame in copies:
-                    yield node, frame
-            else:
-                self._missed += 1
-                self.lost.append(copies[0])
+        return self._arrive(now_s)
+
+    def under_way(self) -> Frames:
+        """Return the frames that are still to arrive."""
+        return joined(self._under_way.frames())
 
     def holds(self, node: int) -> bool:
         """Whether a link of the node is still sending."""
@@ -143,3 +138,24 @@ class Links:
     def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
         """Return all of them."""
         return listed
+
+    def _await_sending(self, node: int, sent_s: list[float], now_s: float) -> None:
+        """Make an event of the last of some frames being sent, and of enough others that no step doubles the time."""
+        stops_s = [sent_s[-1]]
+        if sent_s[-1] > 2 * now_s:
+            stops_s += [sent_s[(1 << power) - 1] for power in range((len(sent_s) - 1).bit_length())]
+        for stop_s in stops_s:
+            self._sending.put(stop_s, node)
+        self._unsent[node] += len(stops_s)
+
+    def _arrive(self, until_s: float) -> Frames:
+        if self._under_way.next > until_s:
+            return NO_FRAMES
+        times_s, frames = self._under_way.due(until_s)
+        if self._presence.is_always_awake:
+            return frames
+        is_heard = self._presence.awake(receivers_of(frames), np.rint(times_s * 1e9).astype(np.int64))
+        if len(missed := frames[~is_heard]):
+            self._missed += len(missed)
+            self.lost.append(missed)
+        return frames[is_heard]

@@ -17,27 +17,36 @@ throughput and collision rate this model reaches.
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._network._channel import Channel
 from gossamer._network.agenda import Agenda
-from gossamer._network.medium import Presence
+from gossamer._network.frames import LOST, NO_FRAMES, Batch, Frames, receivers_of
 from gossamer._network.mobility import RandomWaypoints
-from gossamer._network.shaping import ROUTE, LinkModel
+from gossamer._network.presence import Presence
+from gossamer._network.shaping import LinkModel
 from gossamer._util.streams import EnvironmentStream
 from gossamer.experiment import Experiment, RadioSection
 from gossamer.experiment._measured_radio import has_measured_loss
 from gossamer.spec import rng
-from gossamer.spec.wire import Header
 
 _NEVER: Final = np.iinfo(np.int64).max
 _DRAWN: Final = 64  # backoffs at once
+
+
+class _Queued(NamedTuple):
+    """A frame in its sender's queue."""
+
+    frame: int  # Its handle.
+    airtime_ns: int
+    busy_ns: int
+    delay_ns: int
 
 
 @dataclass(eq=False)
@@ -71,7 +80,7 @@ class Radio:
         self._channel = Channel.between_nodes(experiment)
         head, self._options = experiment.experiment, self._channel.options
         nodes = head.nodes
-        self.lost: list[bytes] = []
+        self.lost: list[Frames] = []
         self.idle: list[int] = []
         self._seed = head.seed
         self._links = shaper
@@ -79,7 +88,7 @@ class Radio:
         self._ways = RandomWaypoints(head.seed, nodes, experiment.field)
         self._range2, self._sense2 = _squares(self._options)
         self._gap_ns, self._slot_ns = 1000 * self._options.gap_us, 1000 * self._options.slot_us
-        self._queues: list[deque[bytes]] = [deque() for _ in range(nodes)]  # the first is being sent
+        self._queues: list[deque[_Queued]] = [deque() for _ in range(nodes)]  # the first is being sent
         self._tries = [0] * nodes  # of the first frame, that failed
         self._backoffs = [_Backoffs(head.seed, node) for node in range(nodes)]
         self._waits = np.zeros(nodes, np.bool_)  # has a frame, and does not send it yet
@@ -88,9 +97,8 @@ class Radio:
         self._sends_ns = np.full(nodes, _NEVER)  # when it has counted down; never: it is silent, or hears another
         self._hears = np.zeros(nodes, np.int64)  # how many carriers
         self._on_air: list[_Sending] = []
-        self._arrived: deque[tuple[int, bytes]] = deque()
-        self._delayed: Agenda[tuple[int, list[bytes]]] = Agenda()  # A receiver and a frame's copies, by nanoseconds.
-        self._delays_s: list[deque[float]] = [deque() for _ in range(nodes)]  # of the first frames of each queue
+        self._arrived: list[int] = []
+        self._delayed: Agenda[int] = Agenda()  # Frames, by the nanosecond at which they arrive.
         self._frame_ns = cache(self._channel.frame_ns)
         self._everybody = np.ones(nodes, np.bool_)
         self._next_ns: float = _NEVER  # of the next event
@@ -98,9 +106,8 @@ class Radio:
         self._airtime_ns = 0
         self._count: Counter[str] = Counter()
 
-    @property
-    def next_s(self) -> float:
-        """Return when somebody begins or ends sending; 0 where a frame has arrived."""
+    def next_s(self, skip_until_s: float = 0.0) -> float:
+        """Return when somebody begins or ends sending; 0 where a frame has arrived. No event is skipped."""
         if self._arrived:
             return 0.0
         return float("inf") if self._next_ns == _NEVER else self._next_ns / 1e9
@@ -110,21 +117,33 @@ class Radio:
         """Count frames by what became of them, and the time on the air of all senders together."""
         return {"airtime_s": self._airtime_ns / 1e9, **dict(sorted(self._count.items()))}
 
-    def offer(self, frame: bytes, now_s: float) -> None:
-        """Put a frame at the end of its source's queue."""
+    def offer(self, batch: Batch, now_s: float) -> None:
+        """Put frames at the ends of their sources' queues."""
         now_ns = round(now_s * 1e9)
-        self._go_on(now_ns)
-        node = Header.of(frame).src
-        self._queues[node].append(frame)
-        if len(self._queues[node]) == 1:
-            self._contend(node, now_ns, tries=0)
-            self._next_ns = min(self._next_ns, int(self._sends_ns[node]))
+        frames, delays_us = self._links.draw(batch)
+        delays_ns = np.zeros_like(frames) if delays_us is None else 1000 * delays_us
+        queued = map(_Queued._make, np.vstack([frames, batch.by_length(self._frame_ns), delays_ns]).T.tolist())
+        for node, one in zip(batch.routes()[0].tolist(), queued, strict=True):
+            self._go_on(now_ns)
+            self._queues[node].append(one)
+            if len(self._queues[node]) == 1:
+                self._contend(node, now_ns, tries=0)
+                self._next_ns = min(self._next_ns, int(self._sends_ns[node]))
 
-    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
-        """Go on until now; yield what has arrived."""
+    def skipped(self, before_s: float) -> Frames:
+        """Return no frames."""
+        return NO_FRAMES
+
+    def arrivals(self, now_s: float) -> Frames:
+        """Go on until now; return what has arrived."""
         self._go_on(round(now_s * 1e9))
-        while self._arrived:
-            yield self._arrived.popleft()
+        arrived, self._arrived = self._arrived, []
+        return np.array(arrived, np.int64) if arrived else NO_FRAMES
+
+    def under_way(self) -> Frames:
+        """Return the frames that are in a queue, or wait for the end of their delay."""
+        queued = [one.frame for queue in self._queues for one in queue]
+        return np.array([*queued, *self._delayed, *self._arrived], np.int64)
 
     def holds(self, node: int) -> bool:
         """Whether a node's queue is not empty."""
@@ -159,8 +178,8 @@ class Radio:
             if self._next_ns > now_ns:
                 return
             if self._delayed.next_s == self._next_ns:
-                for node, copies in self._delayed.due(self._next_ns):
-                    self._arrive(node, copies, self._next_ns)
+                for frame in self._delayed.due(self._next_ns):
+                    self._arrive(frame, self._next_ns)
             elif end_ns <= begin_ns:
                 for sending in [sending for sending in self._on_air if sending.end_ns == end_ns]:
                     self._end(sending)
@@ -190,9 +209,8 @@ class Radio:
         if not self._presence.awake(node, now_s):
             self._postpone(node, now_ns)
             return
-        frame = self._queues[node][0]
-        to = Header.of(frame).dst
-        airtime_ns, busy_ns = self._frame_ns(len(frame))
+        frame, airtime_ns, busy_ns, _ = self._queues[node][0]
+        to = receivers_of(frame)
         sending = _Sending(node, to, now_ns + busy_ns, self._everybody, None)
         if self._options.range_m is not None:
             distances2 = self._distances2(node, now_s)
@@ -240,42 +258,41 @@ class Radio:
         trouble = sending.trouble
         if trouble is None and not self._presence.awake(sending.to, now_ns / 1e9):
             trouble = "asleep"
-        copies = [] if trouble else self._links.fate(self._queues[node][0])
-        has_failed = trouble is not None or (self._retries_losses and not copies)
+        is_dropped = bool(self._queues[node][0].frame & LOST)
+        has_failed = trouble is not None or (self._retries_losses and is_dropped)
         if has_failed and self._tries[node] < self._options.retries:
             self._count["repeated"] += 1
             self._contend(node, now_ns, self._tries[node] + 1)
             return
-        if not self._delays_s[node]:  # Drawing those of a whole queue takes hardly longer than drawing one.
-            self._delays_s[node] += self._links.delays_s(list(map(ROUTE.unpack_from, self._queues[node])))
-        frame, delay_s = self._queues[node].popleft(), self._delays_s[node].popleft()
-        if not copies:
-            self._count[trouble or "lost"] += 1
-            self.lost.append(frame)
-        elif delay_s:
-            self._delayed.put(now_ns + round(delay_s * 1e9), (sending.to, copies))
+        frame, _, _, delay_ns = self._queues[node].popleft()
+        if trouble or is_dropped:
+            self._lose([frame], trouble or "lost")
+        elif delay_ns:
+            self._delayed.put(now_ns + delay_ns, frame)
         else:
-            self._arrive(sending.to, copies, now_ns)
+            self._arrive(frame, now_ns)
         if self._queues[node]:
             self._contend(node, now_ns, tries=0)
         else:
             self.idle.append(node)
 
-    def _arrive(self, node: int, copies: list[bytes], now_ns: float) -> None:
-        if self._presence.awake(node, now_ns / 1e9):
+    def _arrive(self, frame: int, now_ns: float) -> None:
+        if self._presence.awake(receivers_of(frame), now_ns / 1e9):
             self._count["arrived"] += 1
-            self._arrived.extend((node, copy) for copy in copies)
+            self._arrived.append(frame)
         else:
-            self._count["asleep"] += 1
-            self.lost.append(copies[0])
+            self._lose([frame], "asleep")
+
+    def _lose(self, frames: list[int], reason: str) -> None:
+        self._count[reason] += len(frames)
+        self.lost.append(np.array(frames, np.int64))
 
     def _postpone(self, node: int, now_ns: int) -> None:
         """Let a node that sleeps, or has left, contend when it is back; what it would never send is lost."""
         wakes_s = self._presence.wakes_s(node, now_ns / 1e9)
         if wakes_s == float("inf"):
             self._waits[node] = False
-            self._count["unsent"] += len(self._queues[node])
-            self.lost += self._queues[node]
+            self._lose([one.frame for one in self._queues[node]], "unsent")
             self._queues[node].clear()
             self.idle.append(node)
         else:

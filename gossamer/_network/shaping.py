@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import itertools
+import operator
 import struct
 import zlib
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
-from operator import itemgetter
-from typing import Any, Final
+from collections.abc import Sequence
+from functools import reduce
+from itertools import accumulate, repeat
+from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import ArrayLike, NDArray
 
+from gossamer._network.frames import CORRUPTED, DUPLICATED, LOST, Batch, Frames, Train, train_of
 from gossamer.spec.constants import DATA_TYPE_MIN, HEADER_BYTES, SERVER
 from gossamer.spec.plan import Plan
 from gossamer.spec.wire import Header
 
 ROUTE: Final = struct.Struct("<4xHHII")  # src, dst, round, seq of a header, for programs that read them so
-
-_Route = tuple[int, int, int, int]
 
 
 def is_data(frame: bytes) -> bool:
@@ -39,6 +39,8 @@ class LinkModel:
 
     def __init__(self, plan: Plan) -> None:
         self._plan = plan
+        self.changes_frames = not plan.leaves_frames_alone  # Whether any is lost, corrupted or duplicated.
+        self.delays = plan.delays
         self.airtime_s: defaultdict[int, float] = defaultdict(float)  # by source, summed over its links
         self._bits_per_s: dict[tuple[int, int], float] = {}  # by link
         self._free_s: defaultdict[tuple[int, int], float] = defaultdict(float)  # by link and way: when it is idle
@@ -57,72 +59,63 @@ class LinkModel:
 
     def arrival_s(self, frame: bytes, now_s: float) -> float:
         """Return when a data frame would arrive; its link is busy until it is sent."""
-        route = ROUTE.unpack_from(frame)
-        return self._send(route[:2], frame, now_s) + self.delays_s([route])[0]
+        [sent_s] = self.send(train_of(frame), now_s)
+        return sent_s + int(self._plan.delays_us(*ROUTE.unpack_from(frame))) / 1e6 if self.delays else sent_s
 
-    def carry(self, frames: Sequence[bytes], now_s: float) -> Iterator[tuple[int, int, float, float, list[bytes]]]:
-        """Yield source, destination, `sent_s`, `arrival_s` and `fate` of each data frame; all are drawn at once."""
-        routes = list(map(ROUTE.unpack_from, frames))
-        drawn = zip(frames, routes, self.delays_s(routes), self.fates(frames, routes), strict=True)
-        for frame, (src, dst, _, _), delay_s, copies in drawn:
-            sent_s = self._send((src, dst), frame, now_s)
-            yield src, dst, sent_s, sent_s + delay_s, copies
+    def send(self, train: Train, now_s: float) -> list[float]:
+        """Keep a link busy with more frames; return when each of them is sent."""
+        link = train.src, train.dst
+        if link not in self._bits_per_s:
+            self._bits_per_s[link] = self._bits_per_s[link[::-1]] = self._bandwidth(*link)
+        bits_per_s = self._bits_per_s[link]
+        airtimes_s = [*repeat(8 * train.frame_bytes / bits_per_s, train.frames - 1), 8 * train.last_bytes / bits_per_s]
+        # The times are rounded after each frame, which neither a product nor `sum` does.
+        self.airtime_s[train.src] = reduce(operator.add, airtimes_s, self.airtime_s[train.src])
+        airtimes_s[0] += max(now_s, self._free_s[link])
+        sent_s = list(accumulate(airtimes_s))
+        self._free_s[link] = sent_s[-1]
+        return sent_s
 
-    def sent_s(self, frame: bytes) -> float:
-        """Return when a frame's link has sent all that it was given in that direction."""
-        head = Header.of(frame)
-        return self._free_s[head.src, head.dst]
+    def draw(self, batch: Batch) -> tuple[Frames, NDArray[np.int64] | None]:
+        """Return the frames with the flags of their fates, and their delays in microseconds if any link has one."""
+        if not (self.changes_frames or self.delays):
+            return batch.frames, None
+        src, dst, rounds, seq = batch.routes()
+        frames, delays_us = batch.frames.copy(), np.zeros(len(seq), np.int64) if self.delays else None
+        distinct = {train.round for train in batch.trains}
+        for round_ in distinct:
+            which = rounds == round_ if len(distinct) > 1 else slice(None)
+            route = src[which], dst[which], round_, seq[which]
+            if self.changes_frames:
+                frames[which] |= self._flags(*route)
+            if delays_us is not None:
+                delays_us[which] = self._plan.delays_us(*route)
+        return frames, delays_us
 
     def fate(self, frame: bytes) -> list[bytes]:
         """Return what arrives of a data frame of a free run: nothing, one that is corrupted, itself, or two of it."""
-        if self._plan.leaves_frames_alone:
-            return [frame]
-        return self.fates([frame], [ROUTE.unpack_from(frame)])[0]
+        src, dst, _, _ = ROUTE.unpack_from(frame)
+        return self.fates_at(frame, src, [dst])[0]
 
     def fates_at(self, frame: bytes, sender: int, receivers: Sequence[int]) -> list[list[bytes]]:
         """Return what arrives of a data frame at each receiver, by its link with the node that transmits it."""
+        if not self.changes_frames:
+            return [[frame] for _ in receivers]
         _, _, round_, seq = ROUTE.unpack_from(frame)
-        return self.fates([frame] * len(receivers), [(sender, receiver, round_, seq) for receiver in receivers])
-
-    def _send(self, link: tuple[int, int], frame: bytes, now_s: float) -> float:
-        """Keep a link busy with one more frame; return when it is sent."""
-        if link not in self._bits_per_s:
-            self._bits_per_s[link] = self._bits_per_s[link[::-1]] = self._bandwidth(*link)
-        airtime_s = 8 * len(frame) / self._bits_per_s[link]
-        self.airtime_s[link[0]] += airtime_s
-        self._free_s[link] = sent_s = max(now_s, self._free_s[link]) + airtime_s
-        return sent_s
-
-    def delays_s(self, routes: Sequence[_Route]) -> list[float]:
-        """Return how long frames are under way after they were sent, given the `ROUTE` of each."""
-        if not self._plan.delays:
-            return [0.0] * len(routes)
-        return [delay_us / 1e6 for delay_us in _drawn(self._plan.delays_us, routes)]
-
-    def fates(self, frames: Sequence[bytes], routes: Sequence[_Route]) -> list[list[bytes]]:
-        """Return the `fate` of several frames, given the `ROUTE` of each."""
-        plan = self._plan
-        if plan.leaves_frames_alone:
-            return [[frame] for frame in frames]
-        never = [False] * len(frames)
-        lost = _drawn(plan.lost, routes)
-        changed = _drawn(plan.corrupted, routes) if plan.corrupts else never
-        twice = _drawn(plan.duplicated, routes) if plan.duplication24 else never
         return [
-            [] if is_lost else [corrupt(frame)] if is_changed else [frame] * (1 + is_twice)
-            for frame, is_lost, is_changed, is_twice in zip(frames, lost, changed, twice, strict=True)
+            [] if flags == LOST else [corrupt(frame)] if flags == CORRUPTED else [frame] * (2 if flags else 1)
+            for flags in self._flags(sender, receivers, round_, seq).tolist()
         ]
+
+    def _flags(self, src: ArrayLike, dst: ArrayLike, round_: int, seq: ArrayLike) -> NDArray[np.int64]:
+        """Draw for each frame one of LOST, CORRUPTED and DUPLICATED, in this order of precedence, or 0."""
+        plan, route = self._plan, (src, dst, round_, seq)
+        flags = np.where(plan.duplicated(*route), DUPLICATED, 0) if plan.duplication24 else 0
+        if plan.corrupts:
+            flags = np.where(plan.corrupted(*route), CORRUPTED, flags)
+        return np.where(plan.lost(*route), LOST, flags)
 
     def _bandwidth(self, src: int, dst: int) -> float:
         if SERVER in (src, dst):
             return float("inf")
         return 1000.0 * float(self._plan.bandwidth(min(src, dst), max(src, dst)))
-
-
-def _drawn(draw: Callable[[Any, Any, int, Any], NDArray[Any]], routes: Sequence[_Route]) -> list[Any]:
-    """Apply a draw of the plan, which takes the frames of one round at a time."""
-    found: list[Any] = []
-    for round_, alike in itertools.groupby(routes, itemgetter(2)):
-        src, dst, _, seq = np.array(list(alike), np.int64).T
-        found += draw(src, dst, round_, seq).tolist()
-    return found

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import heapq
 import math
 from collections import defaultdict
 
+import numpy as np
+
+from gossamer._network.frames import CORRUPTED, Frames, FrameTable, WholeMessage
 from gossamer.experiment._frames import has_independent_frames
 from gossamer.job import Job
 from gossamer.spec.errors import FrameError
-from gossamer.spec.wire import Reassembler, ReplayWindow, parse_frame
+from gossamer.spec.wire import Frame, Header, Reassembler, ReplayWindow, parse_frame
 
 
 class Waiting:
     """Count the messages that reach each node, and end its wait at `time.wait_messages` or after `time.wait_s`.
 
     Frames are checked and joined as in a node, so one that is corrupted, repeated or out of order completes nothing.
+    The `table` must mark the ends of messages.
     """
 
-    def __init__(self, job: Job, key: bytes) -> None:
+    def __init__(self, job: Job, key: bytes, table: FrameTable) -> None:
+        self._table = table
         experiment = job.experiment
         nodes = range(experiment.experiment.nodes)
         self._wanted = experiment.time.wait_messages or 0
@@ -34,24 +40,30 @@ class Waiting:
         """Return when the next wait ends unless messages arrive, or infinity if no node waits."""
         return min(self._ends_s.values()) if self._ends_s else math.inf
 
-    def count(self, node: int, data: bytes) -> None:
-        """Note a data frame that is passed to a node."""
+    def count(self, frames: Frames) -> None:
+        """Note data frames that are passed to their nodes in this order."""
         if not self._wanted:
             return
-        try:
-            frame = parse_frame(data, self._key)
-        except FrameError:
-            return
-        seen = self._seen[node, frame.src]
-        if not seen.is_new(frame.seq):
-            return
-        seen.note(frame.seq)
-        if self._has_slices:
-            is_complete = frame.fragment == frame.fragments - 1
-        else:
-            is_complete = self._reassemblers[node].take(frame) is not None
-        if is_complete:
-            self._messages[node] += 1
+        if self._key is not None:
+            frames = frames[frames & CORRUPTED == 0]
+        # Fragments that follow each other on their link count at once, with the first of them. The last one of a
+        # message has a flag, so it keeps its own place.
+        order = self._table.links_of(frames).argsort(kind="stable")
+        frames = frames[order]
+        starts = np.flatnonzero(np.diff(frames, prepend=-2) != 1)
+        counts = np.diff(starts, append=len(frames))
+        runs = sorted(zip(order[starts].tolist(), starts.tolist(), counts.tolist(), strict=True))
+        while runs:
+            _, at, count = heapq.heappop(runs)
+            frame = frames.item(at)
+            head = self._table.header_of(frame)
+            seen = self._seen[head.dst, head.src]
+            if count > 1 and not seen.is_ahead(head.seq):
+                heapq.heappush(runs, (order.item(at + 1), at + 1, count - 1))
+                count = 1
+            if seen.is_new(head.seq) and self._is_valid(self._table.data_of(frame)):
+                seen.note(head.seq, count)
+                self._messages[head.dst] += self._completes(head, count)
 
     def begin(self, node: int, now_s: float) -> None:
         """Start the wait of a node that has sent its messages, unless it waits already."""
@@ -66,3 +78,16 @@ class Waiting:
             del self._ends_s[node]
             self._messages[node] = 0
         return due
+
+    def _is_valid(self, data: bytes) -> bool:
+        try:
+            return isinstance(data, WholeMessage) or bool(parse_frame(data, self._key))
+        except FrameError:
+            return False
+
+    def _completes(self, head: Header, count: int) -> bool:
+        """Tell whether `count` fragments from a header on complete their message."""
+        if self._has_slices:
+            return head.fragment == head.fragments - 1
+        frame = Frame(head.type, head.src, head.dst, head.round, head.seq, b"", head.fragment, head.fragments)
+        return self._reassemblers[head.dst].take(frame, count) is not None

@@ -13,6 +13,7 @@ from typing import Protocol
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._network.frames import wire_bytes
 from gossamer.errors import CoreError, GossamerError, NodeLostError, RunError
 from gossamer.link._in_process import InProcess
 from gossamer.link.session import Sessions
@@ -228,15 +229,15 @@ class Dialogue:
         self._transport.send(node, [Header(WIRE_VERSION, type_, 0, 0, COORDINATOR, node, round_, seq, 0, 1, 0).pack()])
 
     def hear(self, timeout_s: float) -> Iterator[tuple[int, int, int, bytes]]:
-        """Wait so long for what nodes say; yield node, type, round and message. A node that is lost is told as ever."""
+        """Wait so long for what nodes say; return node, type, round and message of each. Lost nodes are told."""
         try:
             came = self._transport.receive(timeout_s)
         except NodeLostError as error:
             self.lose(error)
-            return
-        if not self._is_in_process:
-            yield from self._messages(came)
-            return
+            return iter(())
+        return self._messages_in_process(came) if self._is_in_process else self._messages(came)
+
+    def _messages_in_process(self, came: Sequence[tuple[int, bytes]]) -> Iterator[tuple[int, int, int, bytes]]:
         for node, data in came:
             if data[1] >= DATA_TYPE_MIN:
                 self._put_aside(node, data)
@@ -513,7 +514,7 @@ class Dialogue:
         elif head.round != self.round and self._settings.pace is Pace.LOCKSTEP:
             self.dropped["stale"] += 1
         elif node not in self.gone:
-            self._data_bytes[node] += len(data)
+            self._data_bytes[node] += wire_bytes(data)
             if self._data_bytes[node] > self._flood_bytes:
                 what = f"it floods its connection: more than {self._flood_bytes:,} bytes of data in a round"
                 self.lose(NodeLostError([node], what, f"node {node}, round {self.round}"))

@@ -12,13 +12,17 @@ import numpy as np
 
 from gossamer._network import WifiQueue
 from gossamer._network.agenda import Agenda
-from gossamer._network.medium import AlwaysThere, Links, Medium, Presence
+from gossamer._network.frames import Frames, FrameTable, joined, with_duplicates
+from gossamer._network.medium import Links, Medium
+from gossamer._network.presence import AlwaysThere, Presence
 from gossamer._network.radio import Radio
 from gossamer._network.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import Experiment
 from gossamer.experiment._setup import sends_over_wifi
 from gossamer.job import Job
+from gossamer.link._delivery import Delivery
+from gossamer.link._events import EventClock
 from gossamer.link._states import StateLog
 from gossamer.link._waiting import Waiting
 from gossamer.link._window import SendWindow
@@ -30,7 +34,6 @@ from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.messages import Metrics, Peers, Provision
-from gossamer.spec.wire import Header
 from gossamer.timing._timeline import Timeline
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
@@ -55,7 +58,7 @@ def medium_of(job: Job, presence: Presence | None = None) -> Links | Radio | Wif
         return WifiQueue(experiment, model, presence)
     if experiment.radio.on:
         return Radio(experiment, model, presence, collides=not is_lossless)
-    return Links(model, presence)
+    return Links(model, presence, experiment.experiment.nodes)
 
 
 class FreeCoordinator(Coordinator):
@@ -67,6 +70,8 @@ class FreeCoordinator(Coordinator):
     still change that work, and the order of the messages, which the `journal` keeps, decides every bit.
     With `window_frames`, a node gets only so many data frames before it has confirmed them.
     With `states`, the clock is that of a `Timeline`, and rows say how their nodes spent its time.
+
+    A virtual clock does not stop for each frame. The frames in between are handed over together before the next event.
     """
 
     def __init__(
@@ -91,13 +96,16 @@ class FreeCoordinator(Coordinator):
         self._medium = medium or medium_of(job)
         self._journal = journal
         self._windows = [SendWindow(window_frames, partial(self._ask_for_receipt, node)) for node in range(nodes)]
-        self._held: dict[int, list[bytes]] = {}  # by node at work: the data that arrived meanwhile
         self._hears = bool(job.experiment.own_classes)  # an author's rules may share by what they heard
         # A frugal node merges what it hears into the weights that it trains.
         self._is_frugal = [job.roles.of(node).frugal for node in range(nodes)]
         self._listed = job.plan.told(0)  # of all rounds
         self._sharing: set[int] = set()  # nodes that are done, but for frames which are not sent yet or awaited
-        self._waiting = Waiting(job, key)
+        # A complete message can end a wait, or make rules fail.
+        self._table = FrameTable(marks_ends=self._hears or bool(job.experiment.time.wait_messages))
+        self._waiting = Waiting(job, key, self._table)
+        self._delivery = Delivery(self._table, transport, self._windows, self._waiting, journal)
+        self._is_virtual = isinstance(transport, EventClock)
         self._states = states
         self._states_s: dict[tuple[int, int], list[float]] = {}  # by node and round, until the row is given out
         self._slowdowns = [] if states else job.experiment.slowdowns()  # A timeline slows the work itself.
@@ -176,14 +184,22 @@ class FreeCoordinator(Coordinator):
             self._windows[node].put(partial(self._send_peers, node, tuple(peers.tolist())))
         self._windows[node].put(partial(self._send_round, node, number))
         if self._hears or self._is_frugal[node]:
-            self._held.setdefault(node, [])
+            self._delivery.hold(node)
 
     def _pump(self) -> None:
         """Carry what there is, waiting for the first of it."""
         self._carry()
-        until_s = min(self._medium.next_s, self._resting.next_s, self._waiting.next_s) - self._now_s()
+        now_s = self._now_s()
+        # The clock adds a timeout to its time. That is exact if the time at most doubles, so skipping changes no bit.
+        until_s = min(
+            self._medium.next_s(2 * now_s if self._is_virtual else 0.0), self._resting.next_s, self._waiting.next_s
+        )
+        heard = self._dialogue.hear(max(0.0, min(until_s - now_s, self._poll_s)))
+        if self._is_virtual:
+            self._hand_over(self._medium.skipped(min(until_s, self._now_s())))
         done: list[int] = []
-        for node, type_, round_, message in self._dialogue.hear(max(0.0, min(until_s, self._poll_s))):
+        for node, type_, round_, message in heard:
+            self._delivery.drop(self._dialogue.gone)
             self._heard_s[node] = self._clock_s()
             at = self._done[node]
             if type_ == MessageType.ACK and node not in self._dialogue.gone:
@@ -192,11 +208,13 @@ class FreeCoordinator(Coordinator):
                 continue
             if type_ == MessageType.DONE:
                 done.append(node)
-                self._release(node)
+                self._delivery.release(node)
             elif type_ == MessageType.METRICS:
                 self._note(node, at, message)
         if self._dialogue.data:
-            self._offer(self._dialogue.data)
+            if self._table.is_crowded:
+                self._delivery.sweep(joined([self._medium.under_way(), *self._medium.lost]))
+            self._medium.offer(self._table.add(self._dialogue.data), self._now_s())
             self._dialogue.data.clear()
         for node in done:
             self._training_s[node] = self._now_s() - self._asked_s[node]
@@ -217,7 +235,7 @@ class FreeCoordinator(Coordinator):
             if node not in self._dialogue.gone:
                 self._asked_s[node] = self._now_s()
                 self._windows[node].put(partial(self._send_commit, node, self._done[node]))
-                self._held.setdefault(node, [])
+                self._delivery.hold(node)
             self._sharing.discard(node)
 
     def _note(self, node: int, number: int, message: bytes) -> None:
@@ -234,7 +252,7 @@ class FreeCoordinator(Coordinator):
         self._keep(Entry("took", node, (number, round(1e6 * self._training_s[node]), round(1e6 * merging_s))))
         self._worked_s += self._training_s[node] + merging_s
         self._done[node] = number + 1
-        self._release(node)
+        self._delivery.release(node)
         if number + 1 == self._rounds:
             return
         factors = [slow.factor for slow in self._slowdowns if node in slow.nodes and slow.first <= number < slow.end]
@@ -279,12 +297,6 @@ class FreeCoordinator(Coordinator):
         self._dialogue.send_of(node, number, MessageType.COMMIT, payload)
         self._keep(Entry("commit", node, (number,)))
 
-    def _send_data(self, node: int, frame: bytes) -> None:
-        self._dialogue.deliver(node, [frame])
-        if self._journal is not None:
-            head = Header.of(frame)
-            self._journal.note(Entry("data", node, (head.src, head.seq)))
-
     def _ask_for_receipt(self, node: int) -> None:
         """Send an empty chunk of the shard, which every release of the firmware answers at any time, with no effect."""
         self._dialogue.tell(node, MessageType.PROVISION, Provision(self._shard_bytes[node], 0, b"").pack(), once=True)
@@ -295,39 +307,22 @@ class FreeCoordinator(Coordinator):
 
     # --- the medium ---------------------------------------------------------------------------------------------------
 
-    def _offer(self, frames: list[bytes]) -> None:
-        if isinstance(self._medium, Links | WifiQueue):
-            self._medium.offer_all(frames, self._now_s())
-            return
-        for frame in frames:
-            self._medium.offer(frame, self._now_s())
-
     def _carry(self) -> None:
         """Hand over what has arrived, count what was lost, and let those go on who have sent all."""
-        for node, frame in self._medium.arrivals(self._now_s()):
-            self._hand_over(node, frame)
-        for frame in self._medium.lost:
-            head = Header.of(frame)
-            row = max(head.round, self._given)  # those given out do not change any more
-            if row < self._rounds:
-                self._lost_frames[head.src, row] += 1
-        self._medium.lost.clear()
+        self._delivery.drop(self._dialogue.gone)
+        self._hand_over(self._medium.arrivals(self._now_s()))
+        if self._medium.lost:
+            for head, count in self._table.count_by_message(joined(self._medium.lost)):
+                row = max(head.round, self._given)  # those given out do not change any more
+                if row < self._rounds:
+                    self._lost_frames[head.src, row] += count
+            self._medium.lost.clear()
         self._let_merge(self._medium.idle)
         self._medium.idle.clear()
 
-    def _hand_over(self, node: int, frame: bytes) -> None:
-        if node in self._dialogue.gone:
-            return
-        if node in self._held:
-            self._held[node].append(frame)
-            return
-        self._waiting.count(node, frame)
-        self._windows[node].put(partial(self._send_data, node, frame), is_data=True)
-
-    def _release(self, node: int) -> None:
-        """Hand over what arrived while a node was at work."""
-        for frame in self._held.pop(node, ()):
-            self._hand_over(node, frame)
+    def _hand_over(self, frames: Frames) -> None:
+        if len(frames):
+            self._delivery.hand_over(with_duplicates(frames) if self._job.plan.duplication24 else frames)
 
     def _free_row(self, node: int, number: int) -> Row:
         report, at_s = self._reports[node].pop(number, (None, 0.0))

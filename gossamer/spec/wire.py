@@ -236,13 +236,19 @@ class ReplayWindow:
         behind = self._greatest - seq
         return behind < 0 or (behind < REPLAY_WINDOW and not self._seen >> behind & 1)
 
-    def note(self, seq: int) -> None:
-        """Remember a number that is new."""
-        ahead = seq - self._greatest
+    def is_ahead(self, seq: int) -> bool:
+        """Whether `seq` is greater than all that were seen, so that all later numbers are new as well."""
+        return seq > self._greatest
+
+    def note(self, seq: int, count: int = 1) -> None:
+        """Remember `count` new numbers from `seq` on."""
+        last = seq + count - 1
+        ahead = last - self._greatest
         if ahead > 0:
-            self._seen = (self._seen << min(ahead, REPLAY_WINDOW)) & ((1 << REPLAY_WINDOW) - 1)
-            self._greatest = seq
-        self._seen |= 1 << (self._greatest - seq)
+            self._seen <<= min(ahead, REPLAY_WINDOW)
+            self._greatest = last
+        self._seen |= ((1 << count) - 1) << (self._greatest - last)
+        self._seen &= (1 << REPLAY_WINDOW) - 1
 
 
 @dataclass
@@ -264,20 +270,23 @@ class Reassembler:
     dropped: int = 0
     _open: dict[tuple[int, int, int], _Open] = field(default_factory=dict)  # oldest first
 
-    def take(self, frame: Frame) -> bytes | None:
-        """Return the message that a frame completes, if it does."""
+    def take(self, frame: Frame, count: int = 1) -> bytes | None:
+        """Return the message that a frame completes, if it does.
+
+        The frame can stand for `count` consecutive fragments, none of which is the last.
+        """
         if frame.fragments == 1:
             return frame.payload
         name = frame.type, frame.src, frame.seq - frame.fragment
         if frame.fragment == 0:
-            self._begin(name, frame)
+            self._begin(name, frame, count)
             return None
         message = self._open.get(name)
         if message is None or not self._fits(message, frame):
-            self.dropped += 1
+            self.dropped += count
             self._close(name)
             return None
-        message.received += 1
+        message.received += count
         message.payload += frame.payload
         if message.received < message.fragments:
             return None
@@ -289,15 +298,15 @@ class Reassembler:
         for name in list(self._open):
             self._close(name)
 
-    def _begin(self, name: tuple[int, int, int], frame: Frame) -> None:
+    def _begin(self, name: tuple[int, int, int], frame: Frame, count: int) -> None:
         # All fragments but the last are as long as the first, so the first tells a message too large.
         if not self.places or len(frame.payload) * (frame.fragments - 1) >= self.message_bytes_max:
-            self.dropped += 1
+            self.dropped += count
             return
         self._close(name)
         if len(self._open) == self.places:
             self._close(next(iter(self._open)))
-        self._open[name] = _Open(frame.fragments, 1, bytearray(frame.payload))
+        self._open[name] = _Open(frame.fragments, count, bytearray(frame.payload))
 
     def _fits(self, message: _Open, frame: Frame) -> bool:
         return (

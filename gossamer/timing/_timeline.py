@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._network.frames import wire_bytes
 from gossamer.job import Job
 from gossamer.spec.constants import DATA_TYPE_MIN, METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics
@@ -81,7 +82,7 @@ class Timeline:
         if type_ == _ROUND:
             steps = prices.steps if local_steps is None else local_steps
             if instructions is None:
-                sent_bytes = sum([len(frame) for frame in answers if frame[1] >= DATA_TYPE_MIN])
+                sent_bytes = sum([wire_bytes(frame) for frame in answers if frame[1] >= DATA_TYPE_MIN])
                 cycles = steps * prices.step + prices.before + sent_bytes * prices.byte_sent
             else:
                 cycles = self._counted.of_training(node, steps, instructions)

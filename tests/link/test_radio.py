@@ -9,8 +9,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer._network.medium import AlwaysThere, Presence
+from gossamer._network.frames import FrameTable, joined, with_duplicates
 from gossamer._network.mobility import RandomWaypoints
+from gossamer._network.presence import AlwaysThere, Presence
 from gossamer._network.radio import Radio
 from gossamer._network.shaping import ROUTE, LinkModel
 from gossamer.experiment import FieldSection
@@ -35,6 +36,15 @@ class Sleepers:
 
     def wakes_s(self, node: int, now_s: float) -> float:
         return now_s if self.awake(node, now_s) else self._asleep[node][1]
+
+    def state(self, node: int, at_ns: int) -> tuple[bool, int]:
+        changes_ns = [round(min(time_s, 1e10) * 1e9) for time_s in self._asleep.get(node, ()) if time_s > at_ns / 1e9]
+        return self.awake(node, at_ns / 1e9), max(at_ns + 1, min(changes_ns, default=1 << 70))
+
+
+def routes(table: FrameTable, frames) -> list[tuple[int, int]]:
+    """Return the source and the destination of each copy of some frames."""
+    return [table.header_of(frame)[4:6] for frame in with_duplicates(frames).tolist()]
 
 
 class Air:
@@ -61,21 +71,21 @@ class Air:
         self.radio = Radio(job.experiment, LinkModel(job.plan), presence or AlwaysThere())
         self.now_s = 0.0
         self.arrived: list[Arrival] = []
+        self.table = FrameTable()
         self._seq = 0
 
     def say(self, src: int, dst: int, count: int = 1) -> None:
         for _ in range(count):
             self._seq += 1
             head = b"\x03\x10\x00\x00" + ROUTE.pack(src, dst, 0, self._seq)[4:]
-            self.radio.offer(head.ljust(FRAME_BYTES, b"."), self.now_s)
+            self.radio.offer(self.table.add([head.ljust(FRAME_BYTES, b".")]), self.now_s)
 
     def run(self, until_s: float = float("inf")) -> dict[str, Any]:
         """Go on; return what became of the frames."""
-        while self.radio.next_s <= until_s:
-            self.now_s = max(self.now_s, self.radio.next_s)
-            for node, frame in self.radio.arrivals(self.now_s):
-                self.arrived.append((self.now_s, ROUTE.unpack_from(frame)[0], node))
-            if self.radio.next_s == float("inf"):
+        while self.radio.next_s() <= until_s:
+            self.now_s = max(self.now_s, self.radio.next_s())
+            self.arrived += [(self.now_s, *route) for route in routes(self.table, self.radio.arrivals(self.now_s))]
+            if self.radio.next_s() == float("inf"):
                 break
         return dict(self.radio.facts)
 
@@ -112,7 +122,7 @@ def test_a_station_that_begins_within_a_slot_is_not_noticed(tmp_path: Path) -> N
         air.say(src, 3)
     facts = air.run()
     assert facts == {"airtime_s": pytest.approx(3 * AIRTIME_S), "sent": 3, "collided": 3}
-    assert len(air.radio.lost) == 3
+    assert len(joined(air.radio.lost)) == 3
     for start_s, collided in ((SLOT_S / 2, 2), (1.01 * SLOT_S, 0)):
         air = Air(tmp_path, NEAR, window=0)
         air.say(0, 3)
@@ -180,7 +190,7 @@ def test_out_of_range_is_lost_and_counted_after_all_tries(tmp_path: Path) -> Non
     air.say(0, 2)
     facts = air.run()
     assert facts == {"airtime_s": pytest.approx(4 * AIRTIME_S), "sent": 4, "repeated": 3, "out_of_range": 1}
-    assert [ROUTE.unpack_from(frame)[:2] for frame in air.radio.lost] == [(0, 2)]
+    assert routes(air.table, joined(air.radio.lost)) == [(0, 2)]
     assert air.radio.peers(np.array([1, 2], np.uint16), 0, 0.0).tolist() == [1]
 
 
@@ -197,7 +207,7 @@ def test_losses_of_links_come_on_top(tmp_path: Path) -> None:
     air = Air(tmp_path, NEAR, link={"loss": 0.3})
     air.say(0, 1, count=500)
     facts = air.run()
-    assert facts["lost"] == len(air.radio.lost)
+    assert facts["lost"] == len(joined(air.radio.lost))
     assert facts["lost"] / 500 == pytest.approx(0.3, abs=0.06)
 
 
@@ -214,7 +224,7 @@ def test_what_would_never_be_sent_is_lost(tmp_path: Path) -> None:
     air = Air(tmp_path, NEAR, Sleepers({1: (0.0, float("inf"))}))
     air.say(1, 2, count=2)
     assert air.run() == {"airtime_s": 0.0, "unsent": 2}
-    assert len(air.radio.lost) == 2 and air.radio.idle == [1] and not air.radio.holds(1)
+    assert len(joined(air.radio.lost)) == 2 and air.radio.idle == [1] and not air.radio.holds(1)
 
 
 # --- ways -------------------------------------------------------------------------------------------------------------

@@ -10,13 +10,14 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._network.medium import Presence
+from gossamer._network.frames import FrameTable, joined
+from gossamer._network.presence import Presence
 from gossamer._network.shaping import ROUTE
 from gossamer.experiment import load_experiment
 from gossamer.experiment._setup import sends_over_wifi
 from gossamer.link.free import medium_of
 from tests.archives import unpack
-from tests.link.test_radio import Sleepers
+from tests.link.test_radio import Sleepers, routes
 from tests.link_fakes import small_job
 from tests.messages import mentions
 from tests.timing.pairs import INSTANT, cost_of, outcome_of
@@ -35,6 +36,7 @@ class Network:
         job = small_job(folder, nodes, experiment={"pace": "free"}, topology={"kind": "ring"}, **sections)
         self.medium = medium_of(job, presence)
         self.arrived: list[tuple[float, int, int]] = []  # The time, the sender and the receiver.
+        self._table = FrameTable()
         self._sequence = 0
 
     def send(self, sender: int, receiver: int, count: int = 1, at: float = 0, size: int = SEGMENT_BYTES) -> None:
@@ -42,13 +44,13 @@ class Network:
         for _ in range(count):
             self._sequence += 1
             head = b"\x03\x10\x00\x00" + ROUTE.pack(sender, receiver, 0, self._sequence)[4:]
-            self.medium.offer(head.ljust(size, b"."), at * TURN_S)
+            self.medium.offer(self._table.add([head.ljust(size, b".")]), at * TURN_S)
 
     def run(self, until: float = 1e6) -> dict[str, Any]:
         """Go on, and return the counts of frames."""
-        while (now_s := self.medium.next_s) <= until * TURN_S:
-            for receiver, frame in self.medium.arrivals(now_s):
-                self.arrived.append((round(now_s / TURN_S, 3), ROUTE.unpack_from(frame)[0], receiver))
+        while (now_s := self.medium.next_s()) <= until * TURN_S:
+            for route in routes(self._table, self.medium.arrivals(now_s)):
+                self.arrived.append((round(now_s / TURN_S, 3), *route))
         return {name: count for name, count in self.medium.facts.items() if name != "airtime_s"}
 
 
@@ -119,7 +121,7 @@ def test_the_faults_of_a_link_apply_and_a_lost_frame_takes_all_its_retries(tmp_p
     network.send(2, 1, at=20)
     assert network.run() == {"sent": 19, "repeated": 14, "lost": 2, "arrived": 3}
     assert network.arrived[::2] == network.arrived[1::2] == [(17, 0, 3), (22, 2, 1), (28.3, 2, 3)]
-    assert len(network.medium.lost) == 2
+    assert len(joined(network.medium.lost)) == 2
 
 
 def test_a_frame_reaches_a_sleeper_only_if_it_wakes_within_the_retries(tmp_path: Path) -> None:
@@ -127,7 +129,7 @@ def test_a_frame_reaches_a_sleeper_only_if_it_wakes_within_the_retries(tmp_path:
     network.send(0, 1, count=2)
     network.send(0, 2)
     assert network.run() == {"sent": 13, "repeated": 10, "asleep": 1, "arrived": 2}
-    assert network.arrived == [(12, 0, 1), (13, 0, 2)] and len(network.medium.lost) == 1
+    assert network.arrived == [(12, 0, 1), (13, 0, 2)] and len(joined(network.medium.lost)) == 1
 
 
 def test_a_sleeping_sender_leaves_the_channel_to_others(tmp_path: Path) -> None:
@@ -135,7 +137,7 @@ def test_a_sleeping_sender_leaves_the_channel_to_others(tmp_path: Path) -> None:
     network.send(0, 1, count=2)
     network.send(2, 3, count=2)
     network.run(2.0001)
-    assert network.medium.next_s == pytest.approx(3 * TURN_S), "a sleeper causes no event before it wakes"
+    assert network.medium.next_s() == pytest.approx(3 * TURN_S), "a sleeper causes no event before it wakes"
     network.run()
     assert network.arrived == [(1, 0, 1), (2, 2, 3), (3, 2, 3), (7.25, 0, 1)]
 
@@ -144,7 +146,7 @@ def test_a_sender_that_leaves_for_good_loses_its_queue(tmp_path: Path) -> None:
     network = Network(tmp_path, presence=asleep(0, 0.5, math.inf))
     network.send(0, 1, count=3)
     assert network.run() == {"sent": 1, "arrived": 1, "unsent": 2}
-    assert network.medium.idle == [0] and len(network.medium.lost) == 2
+    assert network.medium.idle == [0] and len(joined(network.medium.lost)) == 2
 
 
 @pytest.mark.long

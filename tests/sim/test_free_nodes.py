@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
+from gossamer._network.frames import NO_FRAMES, Batch, Frames
 from gossamer._results.comparison import compare
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, NodeLostError, RunError
@@ -251,19 +252,24 @@ class Tardy:
     """Be a medium: lose every frame, when eight more have been offered."""
 
     def __init__(self) -> None:
-        self.lost: list[bytes] = []
+        self.lost: list[Frames] = []
         self.idle: list[int] = []
         self.facts: dict[str, Any] = {}
-        self.next_s = float("inf")
-        self._frames: list[bytes] = []
+        self._frames = NO_FRAMES
 
-    def offer(self, frame: bytes, now_s: float) -> None:
-        self._frames.append(frame)
-        if len(self._frames) > 8:
-            self.lost.append(self._frames.pop(0))
+    def next_s(self, skip_until_s: float = 0.0) -> float:
+        return float("inf")
 
-    def arrivals(self, now_s: float) -> Iterator[tuple[int, bytes]]:
-        return iter(())
+    def offer(self, batch: Batch, now_s: float) -> None:
+        frames = np.concatenate([self._frames, batch.frames])
+        self.lost.append(frames[:-8])
+        self._frames = frames[-8:]
+
+    def arrivals(self, now_s: float) -> Frames:
+        return NO_FRAMES
+
+    def under_way(self) -> Frames:
+        return self._frames
 
     def holds(self, node: int) -> bool:
         return False

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from gossamer._network.frames import FrameTable
 from gossamer.errors import ExperimentError
 from gossamer.link._waiting import Waiting
 from gossamer.spec.constants import MessageType
@@ -56,11 +57,12 @@ def test_a_node_waits_for_the_messages_that_it_accepts(tmp_path: Path) -> None:
     ],
 )
 def test_which_frames_complete_a_message(tmp_path: Path, frames: str, arrivals: list[int], is_complete: bool) -> None:
-    waiting = Waiting(free_job(tmp_path, policy={"frames": frames}, time={"wait_messages": 1, "wait_s": 5.0}), KEY)
+    job = free_job(tmp_path, policy={"frames": frames}, time={"wait_messages": 1, "wait_s": 5.0})
+    table = FrameTable(marks_ends=True)
+    waiting = Waiting(job, KEY, table)
     fragments = fragment_message(MessageType.SEGMENT, 1, 0, 0, 1, bytes(200), 128, auth=True)
     waiting.begin(0, 10.0)
-    for number in arrivals:
-        waiting.count(0, pack_frame(fragments[number], KEY))
+    waiting.count(table.add(pack_frame(fragment, KEY) for fragment in fragments).frames[arrivals])
     assert waiting.end_due(14.9) == ([0] if is_complete else [])
     assert waiting.end_due(15.0) == ([] if is_complete else [0])
 

@@ -15,9 +15,69 @@ static uint8_t *bytes_at(const gs_node_t *node, uint32_t place)
     return node->fifo + (size_t)place * node->place_bytes;
 }
 
+/* Slices that come through gs_node_on_fragment stay in their sender's message while they arrive in order. They are copied only
+   if one is skipped, or if the message is read before it is complete. */
+#if GS_LANES > 1
+static bool is_lent_fragment(const gs_node_t *node)
+{
+    return gs_node_is_lender(node) && ((const gs_lender_t *)(const void *)node)->has_fragment;
+}
+
+static gs_lender_span_t *span_at(const gs_node_t *node, uint32_t place)
+{
+    return ((const gs_lender_t *)(const void *)node)->spans + place;
+}
+
+/* If only some slices of a lent message have arrived, copy them to their place. */
+static void end_span(const gs_node_t *node, uint32_t place)
+{
+    if (!gs_node_is_lender(node) || !node->port.lent[place] || span_at(node, place)->end == 0) {
+        return;
+    }
+    gs_lender_span_t *span = span_at(node, place);
+    const uint32_t room = gs_slice_room(&node->config);
+    const uint32_t len = node->fifo_lens[place];
+    for (uint32_t at = 0; at < len; at += room) {
+        bytes_at(node, place)[at] = GS_SLICE_MISSING;
+    }
+    const uint32_t from = span->first * room;
+    memcpy(bytes_at(node, place) + from, node->port.lent[place] + from, gs_min_u32(span->end * room, len) - from);
+    node->port.lent[place] = NULL;
+    span->end = 0;
+}
+
+/* Lend a place the message of a slice that is about to be put there; returns false if the slice will not stay in place. */
+static bool begin_span(const gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+{
+    if (is_lent_fragment(node)) {
+        *span_at(node, place) = (gs_lender_span_t){.first = frame->fragment, .end = frame->fragment};
+        node->port.lent[place] = frame->payload - (size_t)frame->fragment * gs_slice_room(&node->config);
+    }
+    return is_lent_fragment(node);
+}
+
+/* Add a slice to those that are lent to a place, if it is the next one; otherwise end their span and return false. */
+static bool extend_span(const gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+{
+    if (!is_lent_fragment(node) || !node->port.lent[place] || span_at(node, place)->end != frame->fragment) {
+        end_span(node, place);
+        return false;
+    }
+    gs_lender_span_t *span = span_at(node, place);
+    span->end = frame->fragment + 1 - span->first == frame->fragments ? 0 : (uint16_t)(frame->fragment + 1);
+    return true;
+}
+#else
+#define is_lent_fragment(node) false
+#define end_span(node, place) ((void)0)
+#define begin_span(node, place, frame) false
+#define extend_span(node, place, frame) false
+#endif
+
 /* Where the message at a place is, which may be lent. */
 static const uint8_t *message_at(const gs_node_t *node, uint32_t place)
 {
+    end_span(node, place);
     const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
     return lent ? lent : bytes_at(node, place);
 }
@@ -36,6 +96,11 @@ static void append(gs_node_t *node, uint32_t place, const uint8_t *payload, size
     if (node->port.lent) {
         node->port.lent[place] = node->lending ? payload : NULL;
     }
+#if GS_LANES > 1
+    if (gs_node_is_lender(node)) {
+        span_at(node, place)->end = 0;
+    }
+#endif
     if (!node->lending) {
         memcpy(bytes_at(node, place), payload, len);
     }
@@ -45,6 +110,7 @@ void gs_fifo_keep(gs_node_t *node)
 {
     for (uint32_t i = 0; node->port.lent && i < node->state->fifo_count; ++i) {
         const uint32_t place = place_of(node, i);
+        end_span(node, place);
         if (node->port.lent[place]) {
             append(node, place, node->port.lent[place], node->fifo_lens[place]);
         }
@@ -180,7 +246,7 @@ static uint32_t find_message(const gs_node_t *node, const gs_frame_t *frame)
     for (uint32_t number = node->state->fifo_count; frame->fragments > 1 && number-- > 0;) {
         const gs_fifo_name_t *name = name_at(node, place_of(node, number));
         if (name->src == frame->src && name->first_seq == frame->seq - frame->fragment &&
-            name->fragments == frame->fragments) {
+            (name->fragments == frame->fragments || is_lent_fragment(node))) {
             return number;
         }
     }
@@ -191,11 +257,12 @@ static uint32_t find_message(const gs_node_t *node, const gs_frame_t *frame)
 static void open_message(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
 {
     const size_t room = gs_slice_room(&node->config);
-    for (uint32_t fragment = 0; fragment < frame->fragments; ++fragment) {
+    const bool is_lent = begin_span(node, place, frame);
+    for (uint32_t fragment = 0; !is_lent && fragment < frame->fragments; ++fragment) {
         bytes_at(node, place)[fragment * room] = GS_SLICE_MISSING;
     }
     node->fifo_lens[place] = (uint32_t)((frame->fragments - 1u) * room + 1);
-    if (node->port.lent) {
+    if (!is_lent && node->port.lent) {
         node->port.lent[place] = NULL;
     }
 }
@@ -203,7 +270,9 @@ static void open_message(gs_node_t *node, uint32_t place, const gs_frame_t *fram
 static void put_slice(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
 {
     const size_t at = (size_t)frame->fragment * gs_slice_room(&node->config);
-    memcpy(bytes_at(node, place) + at, frame->payload, frame->len);
+    if (!extend_span(node, place, frame)) {
+        memcpy(bytes_at(node, place) + at, frame->payload, frame->len);
+    }
     if (frame->fragment + 1 == frame->fragments) {
         node->fifo_lens[place] = (uint32_t)at + frame->len;
     }
@@ -219,12 +288,12 @@ static bool agrees(const gs_node_t *node, uint32_t number, const uint8_t *slice)
 
 gs_err_t gs_fifo_take_slice(gs_node_t *node, uint32_t peer, const gs_frame_t *frame)
 {
-    if (!node->lending && !is_slice(node, frame)) {
+    if (!node->lending && !is_lent_fragment(node) && !is_slice(node, frame)) {
         return GS_ERR_MALFORMED;
     }
     const uint32_t number = find_message(node, frame);
     if (number != UINT32_MAX) {
-        if (!agrees(node, number, frame->payload)) {
+        if (!is_lent_fragment(node) && !agrees(node, number, frame->payload)) {
             return GS_ERR_MALFORMED;
         }
         put_slice(node, place_of(node, number), frame);
@@ -237,7 +306,8 @@ gs_err_t gs_fifo_take_slice(gs_node_t *node, uint32_t peer, const gs_frame_t *fr
         return err;
     }
     if (name_at(node, place)) {
-        const bool is_accepted = node->lending && node->is_small && gs_reader_is_field(&node->config, field);
+        const bool is_accepted =
+            (node->lending || is_lent_fragment(node)) && node->is_small && gs_reader_is_field(&node->config, field);
         *name_at(node, place) =
             (gs_fifo_name_t){frame->seq - frame->fragment, frame->src, is_accepted ? 0 : frame->fragments};
     }

@@ -8,7 +8,7 @@
 typedef struct {
     uint32_t first_seq;
     uint16_t src;
-    uint16_t fragments; /* 0: it was lent whole, and its lender has found it acceptable */
+    uint16_t fragments; /* 0: it was lent, and its lender has found it acceptable */
 } gs_fifo_name_t;
 
 /* Whether places have names. They need none if every message arrives in one piece. */

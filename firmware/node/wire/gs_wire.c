@@ -3,10 +3,11 @@
 #include <string.h>
 
 #include "../base/gs_bytes.h"
+#include "../base/gs_lane_count.h"
 
 #define TAGGED 1u
 
-#ifdef GS_SIMULATOR
+#if GS_LANES > 1
 #define JOINS_IN_PLACE(held) ((held)->bytes == NULL) /* See gs_node_on_fragment. */
 #else
 #define JOINS_IN_PLACE(held) false

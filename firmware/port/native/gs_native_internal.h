@@ -152,9 +152,6 @@ void gs_native_on_send(void *ctx, const uint8_t *frame, size_t len);
 /* Keep a whole message of data for the next turn. */
 void gs_native_on_send_message(void *ctx, const gs_frame_t *message);
 
-/* Keep a whole message as its frames, like gs_native_on_send, but leave the tags of data zeros. */
-void gs_native_on_send_trusted(void *ctx, const gs_frame_t *message);
-
 /* Once a node is welcome, drop the checkpoints that it was opened with, and let it write none. */
 void gs_native_end_start(gs_native_t *native);
 

@@ -2,37 +2,24 @@
 #include "gs_lend.h"
 #include "gs_native_internal.h"
 
+#if GS_LANES == 1
 #define FLAGS_AT 2u /* in a frame's header (SPEC.md 9.1) */
-#define TAGGED 1u
 
-/* Write a frame as it goes over a link, but leave the tag of a data frame zeros, for gs_node_on_trusted_frame. */
-static size_t pack_trusted(const gs_node_t *sender, const gs_frame_t *frame, uint8_t *out)
+/* The core is then the chip's, which takes only packed frames. Nobody reads the tag. */
+gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame)
 {
-    if (!sender->config.auth || !gs_frame_is_data(frame)) {
-        return gs_wire_pack(frame, gs_node_key(sender, frame->type), out);
-    }
-    const size_t written = gs_wire_pack(frame, NULL, out);
-    out[FLAGS_AT] = TAGGED;
-    memset(out + written, 0, GS_TAG_BYTES);
-    return written + GS_TAG_BYTES;
+    uint8_t bytes[GS_MTU_MAX];
+    const size_t len = gs_wire_pack(frame, NULL, bytes);
+    bytes[FLAGS_AT] = node->config.auth != 0;
+    node->is_small = false;
+    return gs_node_on_trusted_frame(node, bytes, len + (node->config.auth ? GS_TAG_BYTES : 0));
 }
+#endif
 
 /* The bytes of a frame on a link. */
 static uint32_t packed_bytes(const gs_node_t *sender, const gs_frame_t *frame)
 {
     return GS_HEADER_BYTES + frame->len + (sender->config.auth ? GS_TAG_BYTES : 0);
-}
-
-void gs_native_on_send_trusted(void *ctx, const gs_frame_t *message)
-{
-    gs_native_t *native = ctx;
-    for (uint32_t fragment = 0; fragment < message->fragments; ++fragment) {
-        const gs_frame_t frame = gs_native_frame_of(&native->node, message, fragment);
-        const uint32_t len = packed_bytes(&native->node, &frame);
-        uint8_t *out = gs_native_extend_or_die(&native->sent, 4 + (size_t)len);
-        gs_store_u32(out, len);
-        (void)pack_trusted(&native->node, &frame, out + 4);
-    }
 }
 
 /* Room for so many bytes in the place of what was there. */
@@ -143,15 +130,16 @@ static bool is_intact(const gs_native_mail_t *mail, const gs_native_message_t *m
 }
 
 /* Hand a node those frames of a message that arrive. */
-static void deliver_frames(const gs_native_mail_t *mail, size_t first_frame, const gs_frame_t *whole, gs_node_t *node)
+static void deliver_frames(const gs_native_mail_t *mail, const gs_native_message_t *message, const gs_frame_t *whole,
+                           gs_node_t *node)
 {
-    uint8_t bytes[GS_MTU_MAX];
     for (uint32_t fragment = 0; fragment < whole->fragments; ++fragment) {
         const gs_frame_t frame = gs_native_frame_of(node, whole, fragment); /* All nodes have the same links. */
-        const uint8_t *changed = mail->changed ? mail->changed[first_frame + fragment] : NULL;
-        for (uint32_t copies = mail->copies[first_frame + fragment]; copies > 0; --copies) {
+        const uint8_t *changed = mail->changed ? mail->changed[message->first_frame + fragment] : NULL;
+        for (uint32_t copies = mail->copies[message->first_frame + fragment]; copies > 0; --copies) {
+            node->is_small = !changed && message->is_small;
             (void)(changed ? gs_node_on_frame(node, changed, packed_bytes(node, &frame))
-                           : gs_node_on_trusted_frame(node, bytes, pack_trusted(node, &frame, bytes)));
+                           : gs_node_on_fragment(node, &frame));
         }
     }
 }
@@ -166,7 +154,7 @@ void gs_native_deliver(const gs_native_work_t *work, gs_node_t *node)
             node->is_small = message->is_small;
             (void)gs_node_on_message(node, &whole);
         } else {
-            deliver_frames(mail, message->first_frame, &whole, node);
+            deliver_frames(mail, message, &whole, node);
         }
     }
 }

@@ -1,4 +1,4 @@
-/* The messages that a node sends in lockstep. It encodes them straight into its outbox, from where receivers borrow them. */
+/* The messages that a node sends. It encodes them straight into its outbox, from where receivers borrow them. */
 #include "gs_native_internal.h"
 #include "gs_reader.h"
 
@@ -62,13 +62,13 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     memcpy(gs_native_extend_or_die(&outbox->messages, sizeof message), &message, sizeof message);
 }
 
-/* Data go to other nodes, and errors to the coordinator, which reads DONE and METRICS from the node itself. */
+/* Data go to other nodes, the rest to the coordinator. In lockstep, it reads all but errors from the node itself. */
 void gs_native_on_send_message(void *ctx, const gs_frame_t *message)
 {
     gs_native_t *native = ctx;
     if (gs_frame_is_data(message)) {
         put_out(native, message);
-    } else if (message->type == GS_MESSAGE_ERROR) {
+    } else if (message->type == GS_MESSAGE_ERROR || native->node.config.pace == GS_PACE_FREE) {
         uint8_t bytes[GS_MTU_MAX];
         for (uint32_t fragment = 0; fragment < message->fragments; ++fragment) {
             const gs_frame_t frame = gs_native_frame_of(&native->node, message, fragment);

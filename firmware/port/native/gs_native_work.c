@@ -52,18 +52,6 @@ static void note_done(gs_native_work_t *work, size_t i)
     __atomic_store_n(&work->done[i], is_done, __ATOMIC_RELEASE);
 }
 
-size_t gs_native_take(gs_native_t *native, const uint8_t *frame, size_t len, gs_native_buffer_t *bench, bool trusting)
-{
-    gs_node_t *node = &native->node;
-    gs_native_use_bench(native, bench);
-    node->port.send_message = trusting ? gs_native_on_send_trusted : NULL;
-    const bool is_trusted = trusting || (len > 1 && frame[1] < GS_DATA_TYPE_MIN);
-    (void)(is_trusted ? gs_node_on_trusted_frame : gs_node_on_frame)(node, frame, len);
-    gs_native_work_off(node);
-    gs_native_end_start(native);
-    return native->sent.len;
-}
-
 /* Whether a millisecond has gone by. */
 static bool is_long(const struct timespec *since)
 {

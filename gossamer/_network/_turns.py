@@ -1,0 +1,180 @@
+"""Plan many turns on a round-robin channel at once, with arrays."""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._network.frames import LOST, URGENT, Frames, receivers_of
+from gossamer._network.presence import Presence, PresenceCache
+
+type Ints = NDArray[np.int64]
+
+_ROWS: Final = 4  # A frame's handle, its time of transmission, the length of a turn for it, and its delay.
+_TURN_ROW: Final = 2
+
+
+class Outcome(IntEnum):
+    """What becomes of a frame at the end of a turn."""
+
+    FORWARDED = 0
+    REPEATED = 1
+    LOST = 2
+    ASLEEP = 3
+
+
+@dataclass(slots=True)
+class Turns:
+    """The next turns, in order. The arrays have an element per turn, and may go on beyond `count`."""
+
+    count: int
+    senders: Ints
+    frames: Frames
+    transmit_ns: Ints
+    ends_ns: Ints
+    delays_ns: Ints
+    outcomes: Ints | None  # None if all frames are forwarded.
+    failures: Ints | None  # How often the sender's first frame has failed after the turn.
+    emptying: deque[int]  # The turns that empty their sender's queue.
+    stops: deque[int]  # Those, and the turns of URGENT frames.
+    ended: int = 0
+    dequeued: int = 0  # So many turns are reflected in the queues.
+    charged: int = 0  # So many turns are in the senders' times of transmission.
+
+
+class SenderQueues:
+    """The frames that wait for a channel, in one array in which each sender has a stretch of columns.
+
+    A frame that [link] drops, or whose receiver is away, takes another turn for each of its `retries`.
+    """
+
+    def __init__(self, nodes: int, retries: int, presence: Presence, *, may_drop: bool) -> None:
+        self._retries = retries
+        self._presence = presence
+        self._cache = PresenceCache(presence, nodes)
+        self._may_fail = may_drop or not self._cache.is_always_awake
+        self._pool = np.zeros((_ROWS, 0), np.int64)
+        self._used = 0
+        self._tails = np.zeros(nodes, np.int64)  # Where each queue ends in the pool.
+        self._lengths = np.zeros(nodes, np.int64)
+        self._failures = np.zeros(nodes, np.int64)  # Of the first frame in each queue.
+
+    def append(self, sender: int, columns: Ints) -> None:
+        """Add frames to a queue: their handles, and their transmissions, turns and delays in nanoseconds, [4, n]."""
+        if self._lengths.item(sender):
+            columns = np.concatenate([self.take(sender), columns], axis=1)
+        count = columns.shape[1]
+        if self._used + count > self._pool.shape[1]:
+            self._compact(count)
+        self._pool[:, self._used : self._used + count] = columns
+        self._used += count
+        self._tails[sender] = self._used
+        self._lengths[sender] = count
+
+    def take(self, sender: int) -> Ints:
+        """Empty a queue, and return its columns."""
+        tail = self._tails.item(sender)
+        columns = self._pool[:, tail - self._lengths.item(sender) : tail]
+        self._lengths[sender] = 0
+        return columns
+
+    def frames(self) -> Frames:
+        """Return the frames of all queues."""
+        return self._pool[0][self._places()]
+
+    def dequeue(self, turns: Turns) -> None:
+        """Remove the frames that have had their last turn."""
+        if turns.dequeued == turns.ended:
+            return
+        span = slice(turns.dequeued, turns.ended)
+        turns.dequeued = turns.ended
+        senders = turns.senders[span]
+        if turns.failures is not None:
+            self._failures[senders] = turns.failures[span]  # The last of a sender's values stays.
+            senders = senders[turns.failures[span] == 0]
+        np.subtract.at(self._lengths, senders, 1)
+
+    def plan(self, senders: Ints, cycles: int, now_ns: int) -> Turns:
+        """Let some senders, the first of which is awake, take turns for at most so many cycles.
+
+        The plan ends with the cycle in which a queue becomes empty, and before a change of presence has an effect.
+        """
+        if not self._cache.is_always_awake and not (is_awake := self._cache.awake(senders, now_ns)).all():
+            senders, cycles = senders[: is_awake.argmin()], 1
+        lengths = self._lengths[senders]
+        heads = self._tails[senders] - lengths
+        outcomes = failures = None
+        if self._may_fail:
+            positions, outcomes, failures = self._attempts(senders, heads, lengths, cycles, now_ns)
+        if outcomes is None or failures is None:
+            positions = np.arange(min(cycles, int(lengths.min())))[:, None]
+            is_emptied = lengths == len(positions)
+        else:
+            is_emptied = (positions[-1] == lengths - 1) & (failures[-1] == 0)
+            outcomes, failures = outcomes.ravel(), failures.ravel()
+        places = (heads + positions).ravel()
+        frames, transmit_ns, turns_ns, delays_ns = (row[places] for row in self._pool)
+        ends_ns = now_ns + turns_ns.cumsum()
+        count = len(frames)
+        emptying = (is_emptied.nonzero()[0] + (count - len(senders))).tolist()
+        stops = sorted({*emptying, *(frames & URGENT != 0).nonzero()[0].tolist()})
+        senders = senders[None].repeat(len(positions), axis=0).ravel()
+        if not self._cache.is_always_awake:
+            until_ns = self._cache.until_ns
+            is_unsure = (ends_ns >= until_ns[receivers_of(frames)]) | (ends_ns - turns_ns >= until_ns[senders])
+            is_unsure[0] = False
+            count = int(is_unsure.argmax()) or count
+        return Turns(
+            count, senders, frames, transmit_ns, ends_ns, delays_ns, outcomes, failures, deque(emptying), deque(stops)
+        )
+
+    def _attempts(
+        self, senders: Ints, heads: Ints, lengths: Ints, cycles: int, now_ns: int
+    ) -> tuple[Ints, Ints | None, Ints | None]:
+        """Return for each turn the frame's position in its queue, the outcome and the failures, [cycles, senders]."""
+        steps = np.arange(min(cycles, int(lengths.min()) * (self._retries + 1)))[:, None]
+        frames = self._pool[0][heads + np.minimum(steps, lengths - 1)]
+        is_unheard = self._are_unheard(frames, now_ns, now_ns + self._pool.item(_TURN_ROW, heads.item(0)))
+        fails = is_unheard | (frames & LOST != 0)
+        failed = self._failures[senders]
+        if not (fails.any() or failed.any()):
+            return steps, None, None
+        tries = (1 + self._retries * fails) * (steps < lengths)
+        tries[0] -= failed * fails[0]
+        last_turns = tries.cumsum(axis=0) - 1
+        steps = steps[: last_turns[-1].min() + 1]
+        columns = np.arange(len(senders))
+        is_last = np.zeros((len(steps) + 1, len(senders)), np.bool_)  # The extra row takes all later turns.
+        is_last[np.minimum(last_turns, len(steps)), columns] = True
+        is_last = is_last[:-1]
+        positions = is_last.cumsum(axis=0) - is_last
+        final_outcomes = Outcome.LOST * fails + (Outcome.ASLEEP - Outcome.LOST) * is_unheard
+        outcomes = np.where(is_last, final_outcomes[positions, columns], Outcome.REPEATED)
+        failures = steps - np.maximum.accumulate(np.where(is_last, steps, -1 - failed), axis=0)
+        return positions, outcomes, failures
+
+    def _are_unheard(self, frames: Frames, now_ns: int, first_ends_ns: int) -> NDArray[np.bool_]:
+        """Tell which frames have a receiver that is away now or, for the first, at the end of its turn."""
+        if self._cache.is_always_awake:
+            return np.zeros(frames.shape, np.bool_)
+        receivers = receivers_of(frames).ravel()
+        is_heard = self._cache.awake(receivers, now_ns)
+        is_heard[0] &= self._presence.awake(receivers.item(0), first_ends_ns / 1e9)
+        return ~is_heard.reshape(frames.shape)
+
+    def _places(self) -> Ints:
+        """Return the columns of all queues, one queue after the other."""
+        ends = self._lengths.cumsum()
+        return np.asarray((self._tails - ends).repeat(self._lengths) + np.arange(ends[-1]))
+
+    def _compact(self, more: int) -> None:
+        kept = self._pool.take(self._places(), axis=1)
+        self._used = kept.shape[1]
+        self._pool = np.empty((_ROWS, 2 * (self._used + more + len(self._tails))), np.int64)
+        self._pool[:, : self._used] = kept
+        self._tails = self._lengths.cumsum()
