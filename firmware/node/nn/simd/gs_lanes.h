@@ -72,12 +72,12 @@ GS_INLINE void gs_lanes_put(float *to, const gs_lanes_t *lanes, uint32_t count)
 /* Load the first `count` lanes without reading past them; all if it is more. The others are 0. */
 GS_INLINE gs_lanes_t gs_lanes_load_some(const float *from, uint32_t count)
 {
-    gs_lanes_t lanes = {0};
     if (count >= GS_LANES) {
         return gs_lanes_load(from);
     }
-    gs_lanes_copy((float *)&lanes, from, count % GS_LANES); /* Without the %, gcc can see an overflow. */
-    return lanes;
+    float some[GS_PANEL_COLUMNS] = {0};
+    gs_lanes_copy(some, from, count);
+    return gs_lanes_load(some);
 }
 
 /* gs_below_take for the first `count` lanes; all if it is more. */
