@@ -106,7 +106,7 @@ static size_t interleaved_floats(const gs_model_t *model)
 /* The scratch that the layers share in a sweep of up to `count` samples, and what aligns the sweep. */
 static size_t sweep_floats(const gs_model_t *model, uint32_t count)
 {
-    size_t most = count > 1 ? interleaved_floats(model) : 0;
+    size_t most = interleaved_floats(model);
     for (const gs_layer_t *layer = model->layer; layer < model->layer + model->layers; ++layer) {
         const gs_layer_t conv = gs_as_conv(layer);
         const size_t floats = has_products(layer) ? gs_conv_samples_floats(&conv, count) : 0;
@@ -216,10 +216,6 @@ static gs_outputs_t outputs_at(sweep_t *sweep, const gs_batch_t *batch, uint32_t
     const pass_t *pass = turn_to(sweep, s);
     const gs_model_t *model = pass->model;
     const float *z = input_of(pass, model->layers);
-    if (s + 1 == sweep->spacing.count) {
-        memcpy(pass->scratch, z, model->classes * sizeof *z);
-        return (gs_outputs_t){model, batch, sweep->first + s, 1, pass->scratch, 1};
-    }
     const uint32_t count = interleave(sweep, s, z, model->classes, pass->scratch);
     return (gs_outputs_t){model, batch, sweep->first + s, count, pass->scratch, GS_LANES};
 }
