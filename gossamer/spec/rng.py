@@ -5,6 +5,7 @@ Source: Philox4x32-10, Salmon, Moraes, Dror, Shaw: "Parallel random numbers: as 
 
 from __future__ import annotations
 
+from functools import lru_cache, partial
 from math import floor
 from typing import Any
 
@@ -12,23 +13,30 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 U32 = NDArray[np.uint32]
+U64 = NDArray[np.uint64]
 
-_LOW, _32 = np.uint64(0xFFFFFFFF), np.uint64(32)
-_MULTIPLIERS = np.uint64(0xD2511F53), np.uint64(0xCD9E8D57)
+_word = partial(np.array, dtype=np.uint64)  # As an operand, an array without axes is faster than a scalar.
+_LOW, _32 = _word(0xFFFFFFFF), _word(32)
+_MULTIPLIERS = _word(0xD2511F53), _word(0xCD9E8D57)
 _KEY_STEPS = 0x9E3779B9, 0xBB67AE85
 _ROUNDS = 10
+_BLOCKS_AT_ONCE = 4096  # Their temporary arrays fit the cache.
 _FEW = 12  # so many draws take less time one by one than as arrays
 
 
 def philox(counter: tuple[NDArray[np.uint64], ...], seed: int) -> tuple[NDArray[np.uint64], ...]:
     """Encrypt blocks of four counter words under a 64-bit key; words are held in uint64."""
     x0, x1, x2, x3 = counter
-    keys = [seed & 0xFFFFFFFF, seed >> 32]
-    for _ in range(_ROUNDS):
+    for key0, key1 in _round_keys(int(seed)):
         a, b = x0 * _MULTIPLIERS[0], x2 * _MULTIPLIERS[1]
-        x0, x1, x2, x3 = (b >> _32) ^ x1 ^ np.uint64(keys[0]), b & _LOW, (a >> _32) ^ x3 ^ np.uint64(keys[1]), a & _LOW
-        keys = [(key + step) & 0xFFFFFFFF for key, step in zip(keys, _KEY_STEPS, strict=True)]
+        x0, x1, x2, x3 = (b >> _32) ^ x1 ^ key0, b & _LOW, (a >> _32) ^ x3 ^ key1, a & _LOW
     return x0, x1, x2, x3
+
+
+@lru_cache(1)
+def _round_keys(seed: int) -> list[tuple[U64, ...]]:
+    keys = tuple(zip((seed & 0xFFFFFFFF, seed >> 32), _KEY_STEPS, strict=True))
+    return [tuple(_word((key + r * step) & 0xFFFFFFFF) for key, step in keys) for r in range(_ROUNDS)]
 
 
 def _draw(seed: int, stream: int, round_: int, node: int, index: int) -> int:
@@ -55,13 +63,28 @@ def draws(seed: int, stream: int, round_: ArrayLike, node: ArrayLike, index: Arr
             found = [_draw(int(seed), int(stream), *own) for own in counters]
             return np.array(found, np.uint32).reshape(each.shape)[()]
     if words[0].ndim == words[1].ndim == 0 and 2 * (count := int(words[2].max(initial=0)) // 4 + 1) <= words[2].size:
-        # Neighbouring draws share a block, so encrypt each block once.
-        others = (np.full(count, word, np.uint64) for word in (stream, *words[:2]))
-        table = np.stack(philox((np.arange(count, dtype=np.uint64), *others), seed), axis=1)
-        return table.astype(np.uint32).reshape(-1)[words[2].astype(np.intp)]
-    rounds, nodes, indices = np.broadcast_arrays(*words)
-    block = philox((indices >> np.uint64(2), np.full(indices.shape, stream, np.uint64), rounds, nodes), seed)
-    return np.choose((indices & np.uint64(3)).astype(np.intp), block).astype(np.uint32)[()]
+        # Most blocks up to the greatest index are needed, so encrypt each of them once.
+        rounds, nodes = (np.full(count, word) for word in words[:2])
+        return _table(seed, stream, rounds, nodes, np.arange(count, dtype=np.uint64))[words[2].astype(np.intp)]
+    rounds, nodes, indices = (word.ravel() for word in np.broadcast_arrays(*words))
+    blocks = indices >> np.uint64(2)
+    # Neighbours in the same block, such as the frames of a message, encrypt it once.
+    is_new = np.ones(len(blocks), np.bool_)
+    is_new[1:] = (blocks[1:] != blocks[:-1]) | (nodes[1:] != nodes[:-1]) | (rounds[1:] != rounds[:-1])
+    new = is_new.nonzero()[0]
+    places = 4 * (is_new.cumsum() - 1) + (indices & np.uint64(3)).astype(np.intp)
+    return _table(seed, stream, rounds[new], nodes[new], blocks[new])[places].reshape(each.shape)[()]
+
+
+def _table(seed: int, stream: int, rounds: U64, nodes: U64, blocks: U64) -> U32:
+    """Return the four draws of each of some blocks, one block after the other."""
+    table = np.empty((len(blocks), 4), np.uint32)
+    for first in range(0, len(blocks), _BLOCKS_AT_ONCE):
+        part = slice(first, first + _BLOCKS_AT_ONCE)
+        counter = blocks[part], np.full_like(blocks[part], stream), rounds[part], nodes[part]
+        for column, word in enumerate(philox(counter, seed)):
+            table[part, column] = word
+    return table.reshape(-1)
 
 
 def below(u: ArrayLike, n: ArrayLike) -> Any:

@@ -65,6 +65,20 @@ def test_a_run_of_draws_equals_single_draws() -> None:
     assert rng.draws(5 << 33, 3, 7, 9, indices).tolist() == expected
 
 
+def test_neighbours_share_a_block_only_if_round_and_node_agree() -> None:
+    rounds, nodes = [1] * 9 + [2] * 11, [4] * 3 + [5] * 17
+    indices = [1000, 1001, 1002, 1003, 1000, 1004, 1007, 1008, 1009, 1010, 1011, *range(1003, 1012)]
+    each = zip(rounds, nodes, indices, strict=True)
+    expected = [slow_philox([index // 4, 3, round_, node], 5 << 33)[index % 4] for round_, node, index in each]
+    assert rng.draws(5 << 33, 3, rounds, nodes, indices).tolist() == expected
+
+
+def test_many_blocks_are_drawn_in_several_parts() -> None:
+    drawn = rng.draws(7, 3, 2, np.arange(9000), 5)
+    for node in (0, 4095, 4096, 8191, 8192, 8999):
+        assert drawn[node] == slow_philox([1, 3, 2, node], 7)[1]
+
+
 def test_arguments_broadcast() -> None:
     grid = rng.draws(7, 3, [[0], [1]], [[4], [5]], np.arange(6))
     assert grid.shape == (2, 6) and grid.dtype == np.uint32
