@@ -20,18 +20,18 @@ typedef struct {
     uint32_t float_count;
 } gs_lender_contents_t;
 
-/* The consecutive slices that have arrived of a lent message. `end` is 0 if the message is complete. */
+/* The slices that have arrived of the message that is lent to a place of the FIFO. */
 typedef struct {
-    uint16_t first;
-    uint16_t end;
-} gs_lender_span_t;
+    uint32_t missing;
+    bool *has_arrived; /* By fragment. */
+} gs_lender_checklist_t;
 
 struct gs_lender {
     gs_node_t node;
-    size_t bench_at[PARTS];  /* The offset of each part on a bench, or GS_LENDER_IN_ARENA. */
-    uint8_t *first_bench;    /* The bench to use during gs_node_init. */
-    gs_lender_span_t *spans; /* One for each place of the FIFO. */
-    bool has_fragment;       /* The frame that the node is taking came through gs_node_on_fragment. */
+    size_t bench_at[PARTS];            /* The offset of each part on a bench, or GS_LENDER_IN_ARENA. */
+    uint8_t *first_bench;              /* The bench to use during gs_node_init. */
+    gs_lender_checklist_t *checklists; /* One for each place of the FIFO. */
+    bool has_fragment;                 /* The frame that the node is taking came through gs_node_on_fragment. */
     /* See gs_lender_begin_message. */
     void (*begin_message)(gs_lender_t *lender, const gs_lender_contents_t *contents);
     /* Take over the mean of the node's weights and the waiting messages, which are whole models. The port reads the FIFO during

@@ -15,69 +15,77 @@ static uint8_t *bytes_at(const gs_node_t *node, uint32_t place)
     return node->fifo + (size_t)place * node->place_bytes;
 }
 
-/* Slices that come through gs_node_on_fragment stay in their sender's message while they arrive in order. They are copied only
-   if one is skipped, or if the message is read before it is complete. */
+/* Slices that come through gs_node_on_fragment stay in their sender's message, and are only ticked off. They are copied if the
+   message is read before it is complete. */
 #if GS_LANES > 1
 static bool is_lent_fragment(const gs_node_t *node)
 {
     return gs_node_is_lender(node) && ((const gs_lender_t *)(const void *)node)->has_fragment;
 }
 
-static gs_lender_span_t *span_at(const gs_node_t *node, uint32_t place)
+/* Return the checklist of a place whose message is lent but not complete; otherwise NULL. */
+static gs_lender_checklist_t *open_checklist(const gs_node_t *node, uint32_t place)
 {
-    return ((const gs_lender_t *)(const void *)node)->spans + place;
+    if (!gs_node_is_lender(node) || !node->port.lent[place]) {
+        return NULL;
+    }
+    gs_lender_checklist_t *checklist = ((const gs_lender_t *)(const void *)node)->checklists + place;
+    return checklist->missing > 0 ? checklist : NULL;
 }
 
 /* If only some slices of a lent message have arrived, copy them to their place. */
-static void end_span(const gs_node_t *node, uint32_t place)
+static void copy_partial(const gs_node_t *node, uint32_t place)
 {
-    if (!gs_node_is_lender(node) || !node->port.lent[place] || span_at(node, place)->end == 0) {
+    const gs_lender_checklist_t *checklist = open_checklist(node, place);
+    if (!checklist) {
         return;
     }
-    gs_lender_span_t *span = span_at(node, place);
     const uint32_t room = gs_slice_room(&node->config);
     const uint32_t len = node->fifo_lens[place];
-    for (uint32_t at = 0; at < len; at += room) {
-        bytes_at(node, place)[at] = GS_SLICE_MISSING;
+    for (uint32_t fragment = 0, at = 0; at < len; ++fragment, at += room) {
+        if (checklist->has_arrived[fragment]) {
+            memcpy(bytes_at(node, place) + at, node->port.lent[place] + at, gs_min_u32(room, len - at));
+        } else {
+            bytes_at(node, place)[at] = GS_SLICE_MISSING;
+        }
     }
-    const uint32_t from = span->first * room;
-    memcpy(bytes_at(node, place) + from, node->port.lent[place] + from, gs_min_u32(span->end * room, len) - from);
     node->port.lent[place] = NULL;
-    span->end = 0;
 }
 
-/* Lend a place the message of a slice that is about to be put there; returns false if the slice will not stay in place. */
-static bool begin_span(const gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+/* Lend a place the message of a slice, with all slices missing; returns false if the slice must be copied. */
+static bool lend_partial(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
 {
-    if (is_lent_fragment(node)) {
-        *span_at(node, place) = (gs_lender_span_t){.first = frame->fragment, .end = frame->fragment};
-        node->port.lent[place] = frame->payload - (size_t)frame->fragment * gs_slice_room(&node->config);
-    }
-    return is_lent_fragment(node);
-}
-
-/* Add a slice to those that are lent to a place, if it is the next one; otherwise end their span and return false. */
-static bool extend_span(const gs_node_t *node, uint32_t place, const gs_frame_t *frame)
-{
-    if (!is_lent_fragment(node) || !node->port.lent[place] || span_at(node, place)->end != frame->fragment) {
-        end_span(node, place);
+    if (!is_lent_fragment(node)) {
         return false;
     }
-    gs_lender_span_t *span = span_at(node, place);
-    span->end = frame->fragment + 1 - span->first == frame->fragments ? 0 : (uint16_t)(frame->fragment + 1);
+    gs_lender_checklist_t *checklist = gs_lender_of(node)->checklists + place;
+    checklist->missing = frame->fragments;
+    memset(checklist->has_arrived, false, frame->fragments);
+    node->port.lent[place] = frame->payload - (size_t)frame->fragment * gs_slice_room(&node->config);
     return true;
+}
+
+/* Note that a slice of a lent message has arrived; returns false if the message is not lent. */
+static bool tick_off(const gs_node_t *node, uint32_t place, const gs_frame_t *frame)
+{
+    gs_lender_checklist_t *checklist = open_checklist(node, place);
+    if (checklist && !checklist->has_arrived[frame->fragment]) {
+        checklist->has_arrived[frame->fragment] = true;
+        --checklist->missing;
+    }
+    return checklist != NULL;
 }
 #else
 #define is_lent_fragment(node) false
-#define end_span(node, place) ((void)0)
-#define begin_span(node, place, frame) false
-#define extend_span(node, place, frame) false
+#define copy_partial(node, place) ((void)0)
+#define lend_partial(node, place, frame) false
+#define tick_off(node, place, frame) false
 #endif
 
 /* Where the message at a place is, which may be lent. */
 static const uint8_t *message_at(const gs_node_t *node, uint32_t place)
 {
-    end_span(node, place);
+    copy_partial(node, place);
     const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
     return lent ? lent : bytes_at(node, place);
 }
@@ -98,7 +106,7 @@ static void append(gs_node_t *node, uint32_t place, const uint8_t *payload, size
     }
 #if GS_LANES > 1
     if (gs_node_is_lender(node)) {
-        span_at(node, place)->end = 0;
+        gs_lender_of(node)->checklists[place].missing = 0;
     }
 #endif
     if (!node->lending) {
@@ -110,7 +118,7 @@ void gs_fifo_keep(gs_node_t *node)
 {
     for (uint32_t i = 0; node->port.lent && i < node->state->fifo_count; ++i) {
         const uint32_t place = place_of(node, i);
-        end_span(node, place);
+        copy_partial(node, place);
         if (node->port.lent[place]) {
             append(node, place, node->port.lent[place], node->fifo_lens[place]);
         }
@@ -257,7 +265,7 @@ static uint32_t find_message(const gs_node_t *node, const gs_frame_t *frame)
 static void open_message(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
 {
     const size_t room = gs_slice_room(&node->config);
-    const bool is_lent = begin_span(node, place, frame);
+    const bool is_lent = lend_partial(node, place, frame);
     for (uint32_t fragment = 0; !is_lent && fragment < frame->fragments; ++fragment) {
         bytes_at(node, place)[fragment * room] = GS_SLICE_MISSING;
     }
@@ -270,7 +278,7 @@ static void open_message(gs_node_t *node, uint32_t place, const gs_frame_t *fram
 static void put_slice(gs_node_t *node, uint32_t place, const gs_frame_t *frame)
 {
     const size_t at = (size_t)frame->fragment * gs_slice_room(&node->config);
-    if (!extend_span(node, place, frame)) {
+    if (!tick_off(node, place, frame)) {
         memcpy(bytes_at(node, place) + at, frame->payload, frame->len);
     }
     if (frame->fragment + 1 == frame->fragments) {
