@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass
-from enum import IntEnum
 from typing import Final
 
 import numpy as np
@@ -18,14 +17,11 @@ type Ints = NDArray[np.int64]
 _ROWS: Final = 4  # A frame's handle, its time of transmission, the length of a turn for it, and its delay.
 _TURN_ROW: Final = 2
 
-
-class Outcome(IntEnum):
-    """What becomes of a frame at the end of a turn."""
-
-    FORWARDED = 0
-    REPEATED = 1
-    LOST = 2
-    ASLEEP = 3
+# What becomes of a frame at the end of a turn. These are plain integers, because numpy converts an enum slowly.
+FORWARDED: Final = 0
+REPEATED: Final = 1
+DROPPED: Final = 2
+UNHEARD: Final = 3
 
 
 @dataclass(slots=True)
@@ -142,20 +138,28 @@ class SenderQueues:
         is_unheard = self._are_unheard(frames, now_ns, now_ns + self._pool.item(_TURN_ROW, heads.item(0)))
         fails = is_unheard | (frames & LOST != 0)
         failed = self._failures[senders]
-        if not (fails.any() or failed.any()):
+        is_troubled = failed > 0
+        is_troubled[fails.ravel().nonzero()[0] % len(senders)] = True
+        troubled = is_troubled.nonzero()[0]  # The other senders get one frame through in each turn.
+        if not len(troubled):
             return steps, None, None
-        tries = (1 + self._retries * fails) * (steps < lengths)
+        fails, is_unheard, failed = fails[:, troubled], is_unheard[:, troubled], failed[troubled]
+        tries = (1 + self._retries * fails) * (steps < lengths[troubled])
         tries[0] -= failed * fails[0]
         last_turns = tries.cumsum(axis=0) - 1
-        steps = steps[: last_turns[-1].min() + 1]
-        columns = np.arange(len(senders))
-        is_last = np.zeros((len(steps) + 1, len(senders)), np.bool_)  # The extra row takes all later turns.
+        turns = lengths.copy()
+        turns[troubled] = last_turns[-1] + 1
+        steps = steps[: turns.min()]
+        columns = np.arange(len(troubled))
+        is_last = np.zeros((len(steps) + 1, len(troubled)), np.bool_)  # The extra row takes all later turns.
         is_last[np.minimum(last_turns, len(steps)), columns] = True
         is_last = is_last[:-1]
-        positions = is_last.cumsum(axis=0) - is_last
-        final_outcomes = Outcome.LOST * fails + (Outcome.ASLEEP - Outcome.LOST) * is_unheard
-        outcomes = np.where(is_last, final_outcomes[positions, columns], Outcome.REPEATED)
-        failures = steps - np.maximum.accumulate(np.where(is_last, steps, -1 - failed), axis=0)
+        positions = steps.repeat(len(senders), axis=1)
+        positions[:, troubled] = own = is_last.cumsum(axis=0) - is_last
+        final_outcomes = np.where(is_unheard, UNHEARD, DROPPED * fails)
+        outcomes, failures = np.zeros((2, *positions.shape), np.int64)
+        outcomes[:, troubled] = np.where(is_last, final_outcomes[own, columns], REPEATED)
+        failures[:, troubled] = steps - np.maximum.accumulate(np.where(is_last, steps, -1 - failed), axis=0)
         return positions, outcomes, failures
 
     def _are_unheard(self, frames: Frames, now_ns: int, first_ends_ns: int) -> NDArray[np.bool_]:

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 
 from gossamer._network._channel import Channel
 from gossamer._network._frame_agenda import FrameAgenda
-from gossamer._network._turns import Outcome, SenderQueues, Turns
+from gossamer._network._turns import DROPPED, FORWARDED, REPEATED, UNHEARD, SenderQueues, Turns
 from gossamer._network.agenda import Agenda
 from gossamer._network.frames import NO_FRAMES, Batch, Frames, joined, receivers_of
 from gossamer._network.presence import Presence, PresenceCache
@@ -205,14 +205,13 @@ class WifiQueue:
     def _forward(self, turns: Turns, span: slice) -> None:
         """Let the frames of some turns be lost, arrive, or begin their delay."""
         which: slice | NDArray[np.int64] = span
-        if turns.outcomes is not None:
-            outcomes = turns.outcomes[span]
-            counts = np.bincount(outcomes, minlength=len(Outcome)).tolist()
-            self._count["repeated"] += counts[Outcome.REPEATED]
-            for outcome in (Outcome.LOST, Outcome.ASLEEP):
+        if turns.outcomes is not None and np.count_nonzero(outcomes := turns.outcomes[span]):
+            counts = np.bincount(outcomes, minlength=UNHEARD + 1).tolist()
+            self._count["repeated"] += counts[REPEATED]
+            for outcome, reason in ((DROPPED, "lost"), (UNHEARD, "asleep")):
                 if counts[outcome]:
-                    self._lose(turns.frames[span][outcomes == outcome], outcome.name.lower())
-            which = span.start + (outcomes == Outcome.FORWARDED).nonzero()[0]
+                    self._lose(turns.frames[span][outcomes == outcome], reason)
+            which = span.start + (outcomes == FORWARDED).nonzero()[0]
         if self._links.delays:
             delays_ns = turns.delays_ns[which]
             self._delayed.put(2 * (turns.ends_ns[which] + delays_ns) + (delays_ns > 0), turns.frames[which])
