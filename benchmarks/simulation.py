@@ -4,8 +4,8 @@ Run: python benchmarks/simulation.py [WORKLOAD ...] [--rivals [NAME ...]] [--pyt
 
 workloads.py defines the workloads, and docs/results/speed.md has the results. On each workload, the programs take turns
 on one core. A turn's result is the CPU time of its median round, and the best turn counts. JAX and PyTorch try several
-forms in the first turn, and repeat the fastest. The benchmark fails if any form strays from Gossamer's weights after
-two rounds or from its final accuracy, or if the other checkout's final weights have other bits.
+forms in the first turn, and repeat the fastest. The benchmark fails if any form strays from Gossamer's weights in the
+first two rounds or from its final accuracy, or if the other checkout's final weights have other bits.
 """
 
 from __future__ import annotations
@@ -32,7 +32,9 @@ Result = dict[str, Any]
 Turn = Callable[[Result | None], list[Result]]  # It takes the program's best result so far, and returns one per form.
 
 ACCURACY_TOLERANCE: Final = 0.01
-WEIGHTS_TOLERANCE: Final = 0.01  # A share of the distance that the weights have moved.
+# These are shares of the distance that the weights have moved, after each checked round. Rounding errors grow quickly
+# once they switch a ReLU. Ignoring the lost frames of the workload `lossy` exceeds the first limit.
+WEIGHTS_TOLERANCES: Final = (0.003, 0.03)
 OURS: Final = "Gossamer"
 BESIDE: Final = "other checkout"
 NUMPY: Final = "numpy"
@@ -104,8 +106,9 @@ def differences(results: Mapping[str, list[Result]]) -> Iterator[str]:
         yield "the other checkout's weights have other bits"
     for label in rivals.BATCHED:
         for form, result in {result["form"]: result for result in results.get(label, ())}.items():
-            if not result["deviation"] <= WEIGHTS_TOLERANCE:
-                yield f"the weights of {label} ({form}) deviate by {result['deviation']:.2%}"
+            for number, (share, limit) in enumerate(zip(result["deviations"], WEIGHTS_TOLERANCES, strict=True), 1):
+                if not share <= limit:
+                    yield f"the weights of {label} ({form}) deviate by {share:.2%} after round {number}"
             if not abs(result["accuracy"] - ours["accuracy"]) <= ACCURACY_TOLERANCE:
                 yield f"{label} ({form}) reaches {result['accuracy']:.2%} instead of {ours['accuracy']:.2%}"
 
@@ -120,7 +123,7 @@ class Table:
         self._compared = {title: group for title, group in groups.items() if group}
         self._ratios: dict[str, dict[str, float]] = {title: {} for title in self._compared}
         self._versions: dict[str, str] = {}
-        self._deviations: list[float] = []
+        self._deviations: list[list[float]] = []
         ratios = [f"{title} / {OURS}" for title in self._compared]
         accuracy = f"accuracy, % ({', '.join([OURS, *self._frameworks])})"
         titles = ["workload", "model and method", "nodes, batch, steps", *labels, *ratios, accuracy]
@@ -132,7 +135,7 @@ class Table:
         """Print the best results of a workload."""
         best = {label: found[0] for label, found in results.items()}
         self._versions |= {label: result["version"] for label, result in best.items() if "version" in result}
-        self._deviations += [result["deviation"] for result in best.values() if "deviation" in result]
+        self._deviations += [result["deviations"] for result in best.values() if "deviations" in result]
         cells = [name, work.description, f"{work.nodes:,}, {work.batch}, {work.steps}"]
         cells += [self._time(best[label]) if label in best else "-" for label in self._labels]
         for title, labels in self._compared.items():
@@ -151,7 +154,8 @@ class Table:
                 mean = statistics.geometric_mean(ratios.values())
                 print(f"{title} / {OURS}: geometric mean {mean:.2f} of {len(ratios)}, from {ranked[0]} to {ranked[-1]}")
         if self._deviations:
-            print(f"greatest deviation of a framework's weights: {max(self._deviations):.3%}")
+            greatest = (f"{max(shares):.3%}" for shares in zip(*self._deviations, strict=True))
+            print("greatest deviation of a framework's weights, by round:", ", ".join(greatest))
         print("versions:", ", ".join(f"{label} {version}" for label, version in self._versions.items()))
 
     @staticmethod

@@ -60,8 +60,7 @@ class Work:
     peers: I32  # [degree, nodes]
     merge: str
     exchange: Mapping[str, Any]  # What only this kind of merge needs.
-    checked_round: int
-    expected: F32  # Gossamer's weights after that round, [nodes, parameters].
+    expected: F32  # Gossamer's weights after each of the first rounds, [rounds, nodes, parameters].
 
     @classmethod
     def load(cls, path: str) -> Work:
@@ -95,12 +94,12 @@ class Work:
         pools = [layer if layer.kind == "pool_max" else None for layer in self.layers[1:]]
         return [pair for pair in zip(self.layers, [*pools, None], strict=True) if pair[0].kind != "pool_max"]
 
-    def deviation(self, weights: F32) -> float:
+    def deviation(self, number: int, weights: F32) -> float:
         """Return the median node's distance from Gossamer's weights, relative to how far Gossamer has moved them."""
         first = np.concatenate([array.ravel() for array in self.weights])
         shares = [
             np.linalg.norm(found[: len(first)] - expected) / np.linalg.norm(expected - first)
-            for found, expected in zip(weights, self.expected, strict=True)
+            for found, expected in zip(weights, self.expected[number], strict=True)
         ]
         return float(np.median(shares))
 
@@ -124,21 +123,21 @@ class Form(Protocol):
 FormsOf = Callable[[Work], Mapping[str, Callable[[], Form]]]
 
 
-def measure(work: Work, form: Form) -> dict[str, float]:
+def measure(work: Work, form: Form) -> dict[str, Any]:
     """Run all rounds. The same rounds count as in `gossamer_run.py`, which leaves out compiling."""
     form.restart()
-    cpu_s = []
+    cpu_s, deviations = [], []
     for number in range(len(work.batches)):
         begun_s = time.process_time()
         form.round(number)
         if work.tests_each_round:
             _, accuracy = form.test()
         cpu_s.append(time.process_time() - begun_s)
-        if number == work.checked_round:
-            deviation = work.deviation(form.weights())
+        if number < len(work.expected):
+            deviations.append(work.deviation(number, form.weights()))
     if not work.tests_each_round:
         _, accuracy = form.test()
-    return {"cpu_rate": work.nodes / statistics.median(cpu_s[1:-1]), "accuracy": accuracy, "deviation": deviation}
+    return {"cpu_rate": work.nodes / statistics.median(cpu_s[1:-1]), "accuracy": accuracy, "deviations": deviations}
 
 
 def serve(version: str, forms_of: FormsOf) -> None:

@@ -19,8 +19,7 @@ from gossamer.spec.nn import F32, I64, Layer
 from gossamer.spec.settings import Settings
 
 ROUNDS: Final = 5  # This is enough for the other simulators, whose rounds are long and alike.
-# The second round depends on all that a node keeps between rounds, and rounding errors are still small.
-CHECKED_ROUND: Final = 1
+CHECKED_ROUNDS: Final = 2  # The second round depends on all that a node keeps between rounds.
 
 
 def write_work(job: Job, path: Path) -> None:
@@ -49,7 +48,8 @@ def write_batched_work(job: Job, merge: str, mu: float, path: Path) -> None:
     """Write the fields of `batched.Work`. `merge` and `mu` are those of the job's workload."""
     settings = Settings.from_words(job.config)
     model = settings.model
-    first, expected = _weights(job)
+    weights = _weights(job)
+    first = weights[0, 0]  # All nodes start alike.
     tensors = [
         part.reshape(block.outputs, -1)
         for block in model.blocks
@@ -68,7 +68,6 @@ def write_batched_work(job: Job, merge: str, mu: float, path: Path) -> None:
         "mu": mu,
         "tests_each_round": settings.eval_every == 1,
         "merge": merge,
-        "checked_round": CHECKED_ROUND,
     }
     one_hot = np.eye(model.classes, dtype=np.float32)
     np.savez(
@@ -81,7 +80,7 @@ def write_batched_work(job: Job, merge: str, mu: float, path: Path) -> None:
         test_x=_features(job, job.test_x),
         test_one_hot=one_hot[job.test_y],
         peers=peers.T.copy(),
-        expected=expected,
+        expected=weights[1:],
         **{f"exchange_{name}": value for name, value in _exchange(job, settings, merge, peers, validation).items()},
     )
 
@@ -92,18 +91,16 @@ def _features(job: Job, stored: NDArray[Any]) -> F32:
     return np.asarray(stored.astype(np.float32) * scale + offset, np.float32)
 
 
-def _weights(job: Job) -> tuple[F32, F32]:
-    """Return the first weights of every node [P], and those after the checked round [nodes, P]."""
+def _weights(job: Job) -> F32:
+    """Return the weights at the start and after each checked round, [1 + CHECKED_ROUNDS, nodes, parameters]."""
+    found = []
     with tempfile.TemporaryDirectory() as folder, twin_sim.open_place(job, "sim", "native", Path(folder)) as place:
         place.start(0)
-        weights = place.weights()
-        assert weights is not None
-        first = weights[:, 0].copy()
-        for number in range(CHECKED_ROUND + 1):
+        found.append(np.array(place.weights()).T)
+        for number in range(CHECKED_ROUNDS):
             place.round(number)
-        weights = place.weights()
-        assert weights is not None
-        return first, weights.T.copy()
+            found.append(np.array(place.weights()).T)
+    return np.ascontiguousarray(found)
 
 
 def _layer(layer: Layer) -> dict[str, Any]:

@@ -22,7 +22,7 @@ class Mean:
 
     def __init__(self, work: batched.Work) -> None:
         self.work = work
-        self.parameters = work.expected.shape[1]
+        self.parameters = work.expected.shape[-1]
         self.flat_size = self.parameters  # This includes any padding.
 
     def inputs(self, number: int) -> Any:
