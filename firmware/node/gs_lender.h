@@ -34,8 +34,9 @@ struct gs_lender {
     bool has_fragment;                 /* The frame that the node is taking came through gs_node_on_fragment. */
     /* See gs_lender_begin_message. */
     void (*begin_message)(gs_lender_t *lender, const gs_lender_contents_t *contents);
+    bool lends_weights; /* begin_message has chosen to lend the weights instead of a copy; see gs_loan_t. */
     /* Take over the mean of the node's weights and the waiting messages, which are whole models. The port reads the FIFO during
-       the call, and passes the mean to gs_merge_settle before the node's next step or frame. */
+       the call, and settles the weights as gs_merge_settle does, before the node's next step or frame. */
     void (*defer_mean)(gs_lender_t *lender, float own);
     bool is_deferred; /* This is set by defer_mean, until the port has settled the weights. */
     /* The port has computed the CRCs for the next report, with that mean. */
@@ -48,6 +49,10 @@ struct gs_lender {
 typedef struct {
     uint32_t list_back; /* The message's list of units begins so many bytes ahead of the payload. */
     uint32_t listed;    /* Its length; 0 if the message has none. */
+    /* If this is not NULL, it points to the values, which are the sender's weights. The payload then holds only its first
+       header, and may go to nothing but defer_mean. */
+    const float *weights;
+    bool is_small; /* gs_lend_is_small */
 } gs_loan_t;
 
 /* Whether a node is a lender whose callbacks the core uses. Builds without vectors have the chip's code, which does not. */
@@ -68,6 +73,12 @@ static inline void gs_lender_begin_message(gs_node_t *node, gs_lender_contents_t
     if (gs_node_is_lender(node)) {
         gs_lender_of(node)->begin_message(gs_lender_of(node), &contents);
     }
+}
+
+/* Whether the encoder is to write only the first header of the message that has begun. */
+static inline bool gs_lender_omits_values(gs_node_t *node)
+{
+    return gs_node_is_lender(node) && gs_lender_of(node)->lends_weights;
 }
 
 /* Move `count` weights from number `first` on to their merged values (SPEC.md 6.12). Only builds with vectors have this. */

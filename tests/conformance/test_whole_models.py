@@ -46,10 +46,13 @@ CASES = {
     "slices of bytes": {"bits": 8},
     "slices of 16 bits": {"bits": 16},
     "slices of 2 bits": {"bits": 2},
-    "slices that are shorter than a step": {"link": {"mtu_bytes": 99}},
-    "slices of several stretches": {"link": {"mtu_bytes": 2401}},
+    "slices that the weights fill exactly": {"link": {"mtu_bytes": 604}},
     "joined frames": {"frames": "joined"},
     "joined frames of 4 bits": {"frames": "joined", "bits": 4},
+    "one slice": {"link": {"mtu_bytes": 65535}},
+    "copies in one slice": {"link": {"mtu_bytes": 65535, "loss": 0.2}},
+    "copies in short slices": {"link": {"mtu_bytes": 99, "loss": 0.001}},
+    "copies in slices of several stretches": {"link": {"mtu_bytes": 2401, "loss": 0.1}},
     "missing slices": {"link": BAD_LINK},
     "nothing arrives of some slices": {"link": {"loss": 0.8, "mtu_bytes": 400}},
     "missing messages": {"frames": "joined", "link": BAD_LINK},
@@ -88,3 +91,32 @@ def test_the_checksum_of_a_layer_without_biases(tmp_path):
 def test_honest_models_beyond_the_bound_are_rejected(frames, bits, tmp_path):
     tables = experiment(RING, frames=frames, bits=bits, max_norm=1.0)
     assert checked_totals(tables, tmp_path) == {"merged": 0, "rejected": 3 * 11 * 2}
+
+
+@pytest.mark.parametrize("link", [{}, {"mtu_bytes": 65535}], ids=["slices", "one frame"])
+@pytest.mark.parametrize("lie_factor", [0.01, 100.0])
+def test_lent_weights_beside_the_copies_of_liars(lie_factor, link, tmp_path):
+    tables = experiment(FULL, link=link, max_norm=50.0)
+    tables["faults"] = {"liars": 2, "lie": "noise", "lie_factor": lie_factor}
+    assert checked_totals(tables, tmp_path)["rejected"] == (3 * 2 * 10 if lie_factor > 1 else 0)
+
+
+@pytest.mark.parametrize("name", ["epidemic", "segmented_gossip"])
+def test_other_policies_that_lend_their_weights(name, tmp_path):
+    tables = experiment(FULL, name=name, **{"segments": 1} if name == "segmented_gossip" else {"fanout": 2})
+    assert checked_totals(tables | {"churn": {"away": 0.3, "span": 1}}, tmp_path)["merged"] > 0
+
+
+@pytest.mark.parametrize("saved", [1, 2])
+def test_a_checkpoint_holds_the_weights_whichever_array_they_are_in(saved, tmp_path):
+    job = prepare(experiment(RING), tmp_path)
+    with twin_sim.open_place(job, "sim", "native", tmp_path, 1) as place:
+        place.start(0)
+        for number in range(saved):
+            place.round(number)
+        place.save()
+    with twin_sim.open_place(job, "sim", "native", tmp_path, 1) as place:
+        assert place.start(saved) == saved
+        for number in range(saved, 3):
+            place.round(number)
+        assert np.array_equal(place.weights().view(np.uint32), run(job, "numpy", tmp_path, 1)[1])

@@ -129,9 +129,17 @@ void gs_fifo_move(gs_node_t *node, uint32_t to, uint32_t from)
 {
     const uint32_t place = place_of(node, from);
     if (to != from) {
+#if GS_LANES > 1
+        const uint8_t *message = message_at(node, place);
+        const bool was_lending = node->lending;           /* A control message may be in work. */
+        node->lending = message != bytes_at(node, place); /* What is lent stays where it is. */
+        append(node, place_of(node, to), message, node->fifo_lens[place]);
+        node->lending = was_lending;
+#else
         gs_fifo_keep(node);
         node->fifo_lens[place_of(node, to)] = node->fifo_lens[place];
         memcpy(bytes_at(node, place_of(node, to)), bytes_at(node, place), node->fifo_lens[place]);
+#endif
         if (name_at(node, place)) {
             *name_at(node, place_of(node, to)) = *name_at(node, place);
         }
@@ -332,6 +340,11 @@ bool gs_fifo_accepts(const gs_node_t *node, uint32_t number)
 {
     const uint32_t place = place_of(node, number);
     const gs_fifo_name_t *name = name_at(node, place);
+#if GS_LANES > 1
+    if (!name && gs_fifo_loan(node, number).is_small) {
+        return gs_reader_is_field(&node->config, gs_load_f32(message_at(node, place) + 4));
+    }
+#endif
     return (name && name->fragments == 0) ||
            gs_reader_accepts(node, message_at(node, place), node->fifo_lens[place], 0);
 }
@@ -343,11 +356,10 @@ void gs_fifo_read(const gs_node_t *node, uint32_t number, gs_reader_t *reader)
     const uint32_t place = place_of(node, number);
     gs_reader_open(node, reader, message_at(node, place), node->fifo_lens[place]);
 #if GS_LANES > 1
-    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
-    if (lent) {
-        gs_loan_t loan;
-        memcpy(&loan, lent - sizeof loan, sizeof loan);
-        gs_reader_borrow(node, reader, (const uint32_t *)(const void *)(lent - loan.list_back), loan.listed);
+    const gs_loan_t loan = gs_fifo_loan(node, number);
+    if (loan.listed) {
+        gs_reader_borrow(node, reader, (const uint32_t *)(const void *)(node->port.lent[place] - loan.list_back),
+                         loan.listed);
     }
 #endif
 }
@@ -375,5 +387,16 @@ const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t 
     const uint32_t place = place_of(node, number);
     *len = node->fifo_lens[place];
     return message_at(node, place);
+}
+
+gs_loan_t gs_fifo_loan(const gs_node_t *node, uint32_t number)
+{
+    const uint32_t place = place_of(node, number);
+    const uint8_t *message = message_at(node, place);
+    gs_loan_t loan = {0};
+    if (message != bytes_at(node, place)) {
+        memcpy(&loan, message - sizeof loan, sizeof loan);
+    }
+    return loan;
 }
 #endif

@@ -2,6 +2,7 @@
 #ifndef GS_FIFO_H
 #define GS_FIFO_H
 
+#include "../gs_lender.h"
 #include "gs_reader.h"
 
 /* Which message a place of the FIFO holds, so that its further slices find it. */
@@ -46,6 +47,9 @@ bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment
 #if GS_LANES > 1
 /* Return that message's bytes, and set *len to their number. */
 const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len);
+
+/* Return what its sender lent with it; zeros if it was copied. */
+gs_loan_t gs_fifo_loan(const gs_node_t *node, uint32_t number);
 #endif
 
 /* Let waiting message `from` take the place of an earlier one, or its own. */

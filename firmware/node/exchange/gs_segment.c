@@ -48,7 +48,7 @@ size_t gs_segment_encode(gs_node_t *node, uint32_t part, const gs_walk_t *coordi
     if (GS_LANES == 1 || config->bits < 8) { /* Wider fields overwrite whole bytes. */
         memset(values, 0, values_bytes);
     }
-    if (is_plain) {
+    if (is_plain && !gs_lender_omits_values(node)) {
         gs_quant_store(values, 0, node->w + whole.first, range.count, scale, config->bits);
     }
     uint32_t done = 0;

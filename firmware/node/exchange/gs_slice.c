@@ -1,5 +1,6 @@
 #include "gs_slice.h"
 
+#include "../gs_lender.h"
 #include "gs_outgoing.h"
 #include "gs_statistics.h"
 
@@ -283,6 +284,11 @@ static size_t write_plain_slices(gs_node_t *node, gs_segment_t slice)
     const uint32_t room = gs_slice_room(config);
     const uint32_t full = slice_capacity_bits(config) / bits;
     const uint32_t end = gs_segment_range(node, slice.part).end;
+    if (gs_lender_omits_values(node)) {
+        const uint32_t before_last = (end - 1) / full;
+        write_header(config, &slice, 0.0f, &(contents_t){.value_bits = gs_min_u32(full, end) * bits}, node->message);
+        return (size_t)before_last * room + header_bytes + (end - before_last * full) * bits / 8;
+    }
     size_t len = 0;
     for (size_t at = 0; slice.first < end; at += room, slice.first += full) {
         const uint32_t count = gs_min_u32(full, end - slice.first);

@@ -15,7 +15,6 @@
 typedef struct {
     gs_native_buffer_t messages; /* of gs_native_sent_t */
     gs_native_buffer_t payloads;
-    bool is_small; /* The message that is being written is known to satisfy gs_lend_is_small. */
 } gs_native_outbox_t;
 
 typedef struct {
@@ -35,7 +34,7 @@ static inline size_t gs_native_count_sent(const gs_native_outbox_t *outbox)
 }
 
 #define GS_NATIVE_GROUP_MAX 64u
-#define GS_NATIVE_ARENA_SLACK 256u /* The bytes behind an arena that may be read. */
+#define GS_NATIVE_ARENA_SLACK 256u /* The bytes behind an array of weights that may be read. */
 
 /* The nodes of one thread that wait for gs_native_merge_group. The buffers belong to gs_native_mean.c. */
 typedef struct {
@@ -66,6 +65,9 @@ struct gs_native {
         gs_lender_t lender;
     };
     void *arena;
+    /* If this is not NULL, the node lends its weights instead of a copy. It then writes its mean here, and swaps the two arrays,
+       one of which is in the arena. */
+    float *spare;
     size_t bench_bytes;
     gs_native_group_t *group; /* that of the bench */
     const uint8_t **lent;

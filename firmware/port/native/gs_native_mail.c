@@ -147,6 +147,9 @@ static void deliver_frames(const gs_native_mail_t *mail, const gs_native_message
 void gs_native_deliver(const gs_native_work_t *work, gs_node_t *node)
 {
     const gs_native_mail_t *mail = work->mail;
+    for (int64_t i = mail->cuts[node->id]; i < mail->cuts[node->id + 1]; ++i) { /* Let the misses overlap. */
+        __builtin_prefetch(mail->messages[mail->by_node[i]].payload);
+    }
     for (int64_t i = mail->cuts[node->id]; i < mail->cuts[node->id + 1]; ++i) {
         const gs_native_message_t *message = &mail->messages[mail->by_node[i]];
         const gs_frame_t whole = whole_of(message, work->round);

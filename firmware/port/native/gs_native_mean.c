@@ -20,6 +20,7 @@ _Static_assert(MEAN_STEP * sizeof(float) <= GS_NATIVE_ARENA_SLACK, "the last ste
 /* A distinct message. */
 typedef struct {
     const uint8_t *payload;
+    const float *weights; /* See gs_loan_t. */
     uint32_t len;
     bool has_arrived;      /* This refers to the present stretch. */
     const uint8_t *floats; /* These are that stretch's values, in the payload or in a row. */
@@ -32,6 +33,7 @@ typedef struct {
 
 typedef struct {
     gs_native_t *native;
+    float *w; /* The node's weights before the merge. If they are lent, node->w is already the other array. */
     gs_native_checksum_t checksum;
     float own;
     float denominator; /* It applies where all terms have arrived. */
@@ -41,22 +43,20 @@ typedef struct {
 
 #define MEAN_ITEMS(type, buffer) ((type *)(void *)(buffer).bytes)
 #define MEAN_COUNT(type, buffer) ((uint32_t)((buffer).len / sizeof(type)))
-#define MEAN_APPEND(type, buffer, ...) \
-    (*(type *)(void *)gs_native_extend_or_die(&(buffer), sizeof(type)) = (type){__VA_ARGS__})
 
 /* Return the number of a message among the group's sources, and add it if it is new. Nodes hear their common neighbours in
    the same order, so the search begins at `guess`, behind the source of the previous message. */
-static uint32_t find_source(gs_native_group_t *group, const uint8_t *payload, uint32_t len, uint32_t guess)
+static uint32_t find_source(gs_native_group_t *group, const mean_source_t *source, uint32_t guess)
 {
     const mean_source_t *sources = MEAN_ITEMS(mean_source_t, group->sources);
     const uint32_t count = MEAN_COUNT(mean_source_t, group->sources);
     for (uint32_t tries = 0, number = guess; tries < count; ++tries, ++number) {
         number = number < count ? number : 0;
-        if (sources[number].payload == payload) {
+        if (sources[number].payload == source->payload) {
             return number;
         }
     }
-    MEAN_APPEND(mean_source_t, group->sources, .payload = payload, .len = len);
+    memcpy(gs_native_extend_or_die(&group->sources, sizeof *source), source, sizeof *source);
     return count;
 }
 
@@ -80,19 +80,24 @@ void gs_native_defer_mean(gs_lender_t *lender, float own)
     gs_node_t *node = &lender->node;
     gs_native_t *native = node->port.ctx;
     gs_native_group_t *group = native->group;
-    mean_t mean = {.native = native, .own = own, .first_term = MEAN_COUNT(mean_term_t, group->terms)};
+    mean_t mean = {.native = native, .w = node->w, .own = own, .first_term = MEAN_COUNT(mean_term_t, group->terms)};
     for (uint32_t i = 0, guess = 0; i < node->state->fifo_count; ++i) {
         if (node->fifo_weights[i] > 0.0f) {
-            uint32_t len;
-            const uint8_t *payload = gs_fifo_message(node, i, &len);
-            const uint32_t source = find_source(group, payload, len, guess);
-            MEAN_APPEND(mean_term_t, group->terms, source, node->fifo_weights[i]);
+            mean_source_t source = {.weights = gs_fifo_loan(node, i).weights};
+            source.payload = gs_fifo_message(node, i, &source.len);
+            const mean_term_t term = {find_source(group, &source, guess), node->fifo_weights[i]};
+            memcpy(gs_native_extend_or_die(&group->terms, sizeof term), &term, sizeof term);
             ++mean.terms;
-            guess = source + 1;
+            guess = term.source + 1;
         }
     }
     mean.denominator = denominator_of(&mean, MEAN_ITEMS(mean_term_t, group->terms), NULL);
     memcpy(gs_native_extend_or_die(&group->means, sizeof mean), &mean, sizeof mean);
+    if (lender->lends_weights) {
+        node->w = native->spare;
+        native->spare = mean.w;
+        lender->lends_weights = false;
+    }
     lender->is_deferred = true;
     ++group->nodes;
     group->messages = mean.terms;
@@ -122,29 +127,33 @@ static void open_source(const gs_node_t *node, mean_source_t *source, const mean
 {
     const uint32_t bits = node->config.bits;
     /* A message without slices never seems to be missing, since no coding has the number GS_SLICE_MISSING. */
-    source->has_arrived = !gs_slice_is_missing(source->payload, source->len, stretch->header_at);
+    source->has_arrived = source->weights || !gs_slice_is_missing(source->payload, source->len, stretch->header_at);
     source->floats = (const uint8_t *)row;
     if (!source->has_arrived) {
         for (uint32_t c = 0; c < MEAN_STRETCH; ++c) {
             row[c] = -0.0f;
         }
-    } else if (stretch->is_direct) {
-        source->floats = source->payload + stretch->values_at + stretch->field * sizeof(float);
+        return;
+    }
+    const uint8_t *values = source->weights ? (const uint8_t *)source->weights : source->payload + stretch->values_at;
+    const uint32_t field = source->weights ? stretch->first : stretch->field;
+    if (stretch->is_direct) {
+        source->floats = values + field * sizeof(float);
     } else {
-        const uint8_t *values = source->payload + stretch->values_at;
-        const float scale = gs_load_f32(source->payload + stretch->header_at + MEAN_SCALE_AT);
-        gs_quant_load(values, stretch->field, row, stretch->count, scale, bits);
-        prefetch_bytes(values, gs_quant_bytes(stretch->field + stretch->count, bits), MEAN_STRETCH * bits / 8);
+        const float scale = bits < 16 ? gs_load_f32(source->payload + stretch->header_at + MEAN_SCALE_AT) : 0.0f;
+        gs_quant_load(values, field, row, stretch->count, scale, bits);
+        prefetch_bytes(values, gs_quant_bytes(field + stretch->count, bits), MEAN_STRETCH * bits / 8);
     }
 }
 
-/* Write MEAN_STEP values of a mean to `merged`, from place `c` of the stretch on. */
+/* Write MEAN_STEP values of a mean to `merged`, from place `c` of the stretch on. The node's own values stand in for
+   those that are not finite. */
 GS_INLINE void add_step(const gs_native_group_t *group, const mean_t *mean, const mean_stretch_t *stretch, size_t c,
                         float denominator, float *merged)
 {
     const mean_term_t *terms = MEAN_ITEMS(mean_term_t, group->terms);
     const mean_source_t *sources = MEAN_ITEMS(mean_source_t, group->sources);
-    const float *w = mean->native->node.w + stretch->first + c;
+    const float *w = mean->w + stretch->first + c;
     gs_lanes_t sums[MEAN_VECTORS];
     if (group->nodes > 1) {
         prefetch_bytes(w, MEAN_STRETCH * sizeof(float), sizeof sums);
@@ -165,7 +174,10 @@ GS_INLINE void add_step(const gs_native_group_t *group, const mean_t *mean, cons
     GS_UNROLL for (size_t v = 0; v < MEAN_VECTORS; ++v)
     {
         const gs_lanes_t quotient = sums[v] / denominator;
-        gs_lanes_put(merged + c + v * GS_LANES, &quotient, GS_LANES);
+        const gs_lanes_t own = gs_lanes_load(w + v * GS_LANES);
+        const gs_lanes_t finite =
+            (gs_lanes_t)GS_LANES_CHOOSE(quotient - quotient == 0.0f, (gs_lanes_mask_t)quotient, (gs_lanes_mask_t)own);
+        gs_lanes_put(merged + c + v * GS_LANES, &finite, GS_LANES);
     }
 }
 
@@ -181,28 +193,47 @@ static void merge_stretch(gs_native_group_t *group, const mean_stretch_t *stretc
         is_complete = is_complete && sources[i].has_arrived;
     }
     float denominators[GS_NATIVE_GROUP_MAX];
+    float *outputs[GS_NATIVE_GROUP_MAX];
     for (uint32_t i = 0; i < group->nodes; ++i) {
+        float *w = means[i].native->node.w;
         denominators[i] = is_complete ? means[i].denominator
                                       : denominator_of(&means[i], MEAN_ITEMS(mean_term_t, group->terms), sources);
+        /* Steps overlap or go beyond the stretch, so they can write straight to the weights only if they read others. */
+        outputs[i] = w != means[i].w && stretch->is_direct ? w + stretch->first : merged + (size_t)i * MEAN_ROW;
     }
     for (uint32_t c = 0; c < stretch->count; c += MEAN_STEP) {
         /* The last direct step repeats a part of the one before. */
         const uint32_t from = stretch->is_direct ? gs_min_u32(c, stretch->count - MEAN_STEP) : c;
         for (uint32_t i = 0; i < group->nodes; ++i) {
-            add_step(group, &means[i], stretch, from, denominators[i], merged + (size_t)i * MEAN_ROW);
+            add_step(group, &means[i], stretch, from, denominators[i], outputs[i]);
         }
     }
     for (uint32_t i = 0; i < group->nodes; ++i) {
-        gs_merge_settle(&means[i].native->node, merged + (size_t)i * MEAN_ROW, stretch->first, stretch->count);
+        gs_node_t *node = &means[i].native->node;
+        if (node->velocity) {
+            gs_merge_settle(node, outputs[i], stretch->first, stretch->count);
+        } else if (outputs[i] != node->w + stretch->first) {
+            memcpy(node->w + stretch->first, outputs[i], stretch->count * sizeof(float));
+        }
         gs_native_add_to_checksums(means[i].native, &means[i].checksum, stretch->first + stretch->count);
     }
+}
+
+/* Whether some message of a group has to be read slice by slice. */
+static bool has_sliced_source(const gs_native_group_t *group, const gs_config_t *config)
+{
+    bool has_payload = false;
+    for (uint32_t i = 0; i < MEAN_COUNT(mean_source_t, group->sources); ++i) {
+        has_payload = has_payload || !MEAN_ITEMS(mean_source_t, group->sources)[i].weights;
+    }
+    return has_payload && gs_config_has_slices(config);
 }
 
 void gs_native_merge_group(gs_native_group_t *group)
 {
     const gs_config_t *config = &MEAN_ITEMS(mean_t, group->means)->native->node.config;
     const uint32_t parameters = config->model.parameters;
-    const uint32_t band = gs_config_has_slices(config) ? gs_slice_values(config) : parameters;
+    const uint32_t band = has_sliced_source(group, config) ? gs_slice_values(config) : parameters;
     const uint32_t header_bytes =
         gs_config_has_slices(config) ? gs_slice_header_bytes(config) : GS_SEGMENT_HEADER_BYTES;
     const size_t bytes = (MEAN_COUNT(mean_source_t, group->sources) + (size_t)group->nodes) * MEAN_ROW * sizeof(float);

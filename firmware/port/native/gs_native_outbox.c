@@ -2,23 +2,23 @@
 #include "gs_native_internal.h"
 #include "gs_reader.h"
 
-/* Point node->message at free room behind the outbox's payloads, and copy the list ahead of it. */
-static void make_room(gs_native_t *native, const uint32_t *list, uint32_t listed)
+/* Point node->message at free room behind the outbox's payloads, and put the loan and its list ahead of it. */
+static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
 {
     gs_native_buffer_t *payloads = &native->outbox.payloads;
     const size_t used = payloads->len;
     const size_t list_at = gs_native_whole_lines(used);
-    const size_t list_bytes = listed * sizeof *list;
+    const size_t list_bytes = loan.listed * sizeof *list;
     /* The values of a SEGMENT without slices begin a cache line. */
     const size_t at = gs_native_whole_lines(list_at + list_bytes + sizeof(gs_loan_t) + GS_SEGMENT_HEADER_BYTES) -
                       GS_SEGMENT_HEADER_BYTES;
     (void)gs_native_extend_or_die(payloads, at + native->node.message_bytes - used);
     payloads->len = used; /* The room is taken only if the message is sent. */
-    if (listed) {
+    if (loan.listed) {
         memcpy(payloads->bytes + list_at, list, list_bytes);
     }
     native->node.message = payloads->bytes + at;
-    const gs_loan_t loan = {.list_back = (uint32_t)(at - list_at), .listed = (uint32_t)listed};
+    loan.list_back = (uint32_t)(at - list_at);
     memcpy(native->node.message - sizeof loan, &loan, sizeof loan);
 }
 
@@ -28,9 +28,12 @@ void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *co
     if (lender->node.port.send_message == gs_native_on_send_message) {
         /* The floats are in the cache now, and in one piece, unlike their slices afterwards. */
         const gs_segment_t floats = {.values = (const uint8_t *)contents->floats};
-        native->outbox.is_small =
+        gs_loan_t loan = {.listed = contents->listed};
+        loan.is_small =
             contents->float_count > 0 && gs_reader_is_small(&lender->node.config, &floats, contents->float_count);
-        make_room(native, contents->list, contents->listed);
+        lender->lends_weights = loan.is_small && native->spare;
+        loan.weights = lender->lends_weights ? contents->floats : NULL;
+        make_room(native, loan, contents->list);
     }
 }
 
@@ -50,12 +53,17 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     } else {
         uint8_t *const encoded = node->message;
         if (GS_LANES == 1) { /* The core is then the chip's, which does not ask for room. */
-            make_room(native, NULL, 0);
+            make_room(native, (gs_loan_t){0}, NULL);
             memcpy(node->message, encoded, first->len);
         }
         message.at = (size_t)(node->message - outbox->payloads.bytes);
-        message.is_small =
-            outbox->is_small || (first->type == GS_MESSAGE_SEGMENT && gs_lend_is_small(node, encoded, first->len));
+        gs_loan_t loan;
+        memcpy(&loan, node->message - sizeof loan, sizeof loan);
+        if (!loan.is_small && first->type == GS_MESSAGE_SEGMENT) {
+            loan.is_small = gs_lend_is_small(node, encoded, first->len);
+            memcpy(node->message - sizeof loan, &loan, sizeof loan);
+        }
+        message.is_small = loan.is_small;
         outbox->payloads.len = message.at + first->len;
         node->message = encoded;
     }
@@ -86,7 +94,15 @@ void gs_native_put_aside(gs_native_t *native)
     native->put_aside = sent;
 }
 
-void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, gs_native_mail_t *mail)
+/* Whether a node does nothing with whole models but take their mean, which it can write beside its own weights. */
+static bool only_averages(const gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    return config->bits == 32 && node->facts.parts == 1 && !node->port.rules && !config->frugal && !node->reference &&
+           !node->residual && !node->velocity && config->robust == GS_ROBUST_NONE && !config->planned_rounds;
+}
+
+void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, bool has_clean_links, gs_native_mail_t *mail)
 {
     const gs_node_t *node = &nodes[0]->node;
     gs_native_free_mail(mail);
@@ -94,11 +110,20 @@ void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, gs_native_m
         node->facts.values < node->config.model.parameters) {
         return;
     }
-    const size_t each = gs_native_whole_lines(GS_NATIVE_ALIGNMENT + node->message_bytes);
-    size_t bytes = count * each;
+    bool lends_weights = GS_LANES > 1 && has_clean_links;
+    for (size_t i = 0; i < count; ++i) {
+        lends_weights = lends_weights && only_averages(&nodes[i]->node);
+    }
+    const size_t each = gs_native_whole_lines(lends_weights ? node->config.model.parameters * sizeof(float)
+                                                            : GS_NATIVE_ALIGNMENT + node->message_bytes);
+    size_t bytes = count * each + GS_NATIVE_ARENA_SLACK;
     mail->outboxes = gs_native_new_huge(&bytes);
-    for (size_t i = 0; mail->outboxes && i < count; ++i) { /* A round begins by swapping a node's two outboxes. */
-        nodes[i]->put_aside.payloads =
-            (gs_native_buffer_t){.bytes = mail->outboxes + i * each, .capacity = each, .is_piece = true};
+    for (size_t i = 0; mail->outboxes && i < count; ++i) {
+        uint8_t *piece = mail->outboxes + i * each;
+        if (lends_weights) {
+            nodes[i]->spare = (float *)(void *)piece;
+        } else { /* A round begins by swapping a node's two outboxes. */
+            nodes[i]->put_aside.payloads = (gs_native_buffer_t){.bytes = piece, .capacity = each, .is_piece = true};
+        }
     }
 }
