@@ -95,6 +95,14 @@ def test_odd_numbers_in_weights_and_features(model, odd, tmp_path):
     assert_same_bits(job, 20, weights)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["one number", "objects"])
+def test_a_processor_without_vectors(name, tmp_path, monkeypatch):
+    monkeypatch.setattr(_core_inference, "library_for", lambda image: _core.library("GS_LANES=1", fast=False))
+    job = job_of(name, tmp_path)
+    assert_same_bits(job, 70, weights_for(job))
+
+
 def test_targets_that_no_node_takes_are_left_to_numpy(tmp_path):
     job = job_of("one number", tmp_path)
     _core.library_for(job.image)
