@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._network.shaping import corrupt
 from gossamer._util.outcome import SCORES
 from gossamer._util.rows import RowColumns
 from gossamer.errors import RunError
@@ -106,7 +105,7 @@ class NativeCoordinator(Coordinator):
         plan, present = self._job.plan, np.nonzero(here)[0]
         self._nodes.turn(plan.first_heard(number))
         if not plan.leaves_frames_alone or len(present) < len(here):
-            self._nodes.set_fates(*self._copies(number, *self._nodes.under_way(), here, lost), corrupt)
+            self._nodes.set_fates(*self._copies(number, *self._nodes.under_way(), here, lost))
         seqs = self._dialogue.next_seqs()
         self._check(self._nodes.carry_and_ask(question, number, present, seqs))
 

@@ -16,12 +16,6 @@ gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame)
 }
 #endif
 
-/* The bytes of a frame on a link. */
-static uint32_t packed_bytes(const gs_node_t *sender, const gs_frame_t *frame)
-{
-    return GS_HEADER_BYTES + frame->len + (sender->config.auth ? GS_TAG_BYTES : 0);
-}
-
 /* Room for so many bytes in the place of what was there. */
 static void *renew(gs_native_buffer_t *buffer, size_t bytes)
 {
@@ -85,8 +79,7 @@ void gs_native_turn(gs_native_t *const *nodes, size_t count, size_t first, gs_na
     }
     list_mail(nodes, count, mail);
     sort_mail(mail, count, first);
-    mail->copies = NULL;
-    mail->changed = NULL;
+    mail->fates = NULL;
 }
 
 void gs_native_free_mail(gs_native_mail_t *mail)
@@ -110,19 +103,11 @@ static gs_frame_t whole_of(const gs_native_message_t *message, uint32_t round)
                         .payload = message->payload};
 }
 
-size_t gs_native_pack(gs_native_t *const *nodes, const gs_native_message_t *message, uint32_t fragment, uint8_t *out)
-{
-    const gs_node_t *sender = &nodes[message->src]->node;
-    const gs_frame_t whole = whole_of(message, sender->round);
-    const gs_frame_t frame = gs_native_frame_of(sender, &whole, fragment);
-    return gs_wire_pack(&frame, gs_node_key(sender, frame.type), out);
-}
-
 /* Whether every frame of a message arrives once, and as it was sent. */
 static bool is_intact(const gs_native_mail_t *mail, const gs_native_message_t *message)
 {
-    for (size_t at = message->first_frame; mail->copies && at < message->first_frame + message->fragments; ++at) {
-        if (mail->copies[at] != 1 || (mail->changed && mail->changed[at])) {
+    for (size_t at = message->first_frame; mail->fates && at < message->first_frame + message->fragments; ++at) {
+        if (mail->fates[at] != 1) {
             return false;
         }
     }
@@ -135,11 +120,14 @@ static void deliver_frames(const gs_native_mail_t *mail, const gs_native_message
 {
     for (uint32_t fragment = 0; fragment < whole->fragments; ++fragment) {
         const gs_frame_t frame = gs_native_frame_of(node, whole, fragment); /* All nodes have the same links. */
-        const uint8_t *changed = mail->changed ? mail->changed[message->first_frame + fragment] : NULL;
-        for (uint32_t copies = mail->copies[message->first_frame + fragment]; copies > 0; --copies) {
-            node->is_small = !changed && message->is_small;
-            (void)(changed ? gs_node_on_frame(node, changed, packed_bytes(node, &frame))
-                           : gs_node_on_fragment(node, &frame));
+        const uint32_t fate = mail->fates[message->first_frame + fragment];
+        if (fate == GS_NATIVE_CORRUPTED) { /* Only links with tags may corrupt frames. */
+            ++node->counters[GS_METRIC_DROPPED_TAG];
+            continue;
+        }
+        for (uint32_t copy = 0; copy < fate; ++copy) {
+            node->is_small = message->is_small;
+            (void)gs_node_on_fragment(node, &frame);
         }
     }
 }
