@@ -2,6 +2,9 @@
 #include "gs_native_internal.h"
 #include "gs_reader.h"
 
+/* The room for a message whose values are lent weights. It holds a header, but node->message must always fit an error. */
+#define HEADER_ROOM GS_ERROR_BYTES_MAX
+
 /* Point node->message at free room behind the outbox's payloads, and put the loan and its list ahead of it. */
 static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
 {
@@ -12,7 +15,7 @@ static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
     /* The values of a SEGMENT without slices begin a cache line. */
     const size_t at = gs_native_whole_lines(list_at + list_bytes + sizeof(gs_loan_t) + GS_SEGMENT_HEADER_BYTES) -
                       GS_SEGMENT_HEADER_BYTES;
-    (void)gs_native_extend_or_die(payloads, at + native->node.message_bytes - used);
+    (void)gs_native_extend_or_die(payloads, at + (loan.weights ? HEADER_ROOM : native->node.message_bytes) - used);
     payloads->len = used; /* The room is taken only if the message is sent. */
     if (loan.listed) {
         memcpy(payloads->bytes + list_at, list, list_bytes);
@@ -46,7 +49,9 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     const gs_native_sent_t *last = count ? gs_native_list_sent(outbox) + count - 1 : NULL;
     uint8_t *last_payload = last && last->first.len == first->len ? outbox->payloads.bytes + last->at : NULL;
     gs_native_sent_t message = {.first = *first};
-    if (last_payload && (last_payload == first->payload || !memcmp(last_payload, first->payload, first->len))) {
+    const bool may_compare =
+        last_payload && !native->spare; /* A payload that stands for lent weights lacks its values. */
+    if (last_payload == first->payload || (may_compare && !memcmp(last_payload, first->payload, first->len))) {
         message.at = last->at;
         message.is_small = last->is_small;
         node->message = GS_LANES > 1 ? last_payload : node->message; /* Further copies need no comparison. */
@@ -64,7 +69,7 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
             memcpy(node->message - sizeof loan, &loan, sizeof loan);
         }
         message.is_small = loan.is_small;
-        outbox->payloads.len = message.at + first->len;
+        outbox->payloads.len = message.at + (loan.weights ? HEADER_ROOM : first->len);
         node->message = encoded;
     }
     memcpy(gs_native_extend_or_die(&outbox->messages, sizeof message), &message, sizeof message);
