@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import subprocess
@@ -39,9 +40,9 @@ class Checkout:
 
     @classmethod
     def at(cls, path: str) -> Checkout:
-        """Read the argument of `--beside`. Raises ValueError if it is no checkout."""
+        """Read the argument of `--beside`."""
         if not Path(path, "gossamer/__init__.py").is_file():
-            raise ValueError(path)
+            raise argparse.ArgumentTypeError(f"{path} is not a checkout of Gossamer")
         return cls(Path(path).resolve())
 
     @property

@@ -37,7 +37,7 @@ ACCURACY_TOLERANCE: Final = 0.01
 WEIGHTS_TOLERANCES: Final = (0.003, 0.03)
 OURS: Final = "Gossamer"
 BESIDE: Final = "other checkout"
-NUMPY: Final = "numpy"
+NUMPY: Final = "numpy-engine"
 SIMULATOR_WORKS: Final = ("W1", "W2", "W3")  # The numpy engine and the other simulators run only these.
 ALL_WORKS: Final = WORKS | OTHER_SIZES
 
@@ -80,7 +80,7 @@ class Programs:
                 turns[label] = framework(label)
             elif name in SIMULATOR_WORKS:
                 few_rounds = f"experiment.rounds={export.ROUNDS}"
-                turns[label] = gossamer(OURS, NUMPY, few_rounds) if label == NUMPY else simulator(label)
+                turns[label] = gossamer(OURS, "numpy", few_rounds) if label == NUMPY else simulator(label)
         return turns
 
 
