@@ -61,16 +61,17 @@ class SenderQueues:
         self._failures = np.zeros(nodes, np.int64)  # Of the first frame in each queue.
 
     def append(self, sender: int, columns: Ints) -> None:
-        """Add frames to a queue: their handles, and their transmissions, turns and delays in nanoseconds, [4, n]."""
-        if self._lengths.item(sender):
-            columns = np.concatenate([self.take(sender), columns], axis=1)
+        """Add frames to a queue: their handles, and their transmissions, turns and delays in nanoseconds, [4, n].
+
+        What the queue had before must have had its last turn, even if it has not been dequeued yet.
+        """
         count = columns.shape[1]
         if self._used + count > self._pool.shape[1]:
             self._compact(count)
         self._pool[:, self._used : self._used + count] = columns
         self._used += count
         self._tails[sender] = self._used
-        self._lengths[sender] = count
+        self._lengths[sender] += count
 
     def take(self, sender: int) -> Ints:
         """Empty a queue, and return its columns."""
@@ -100,13 +101,16 @@ class SenderQueues:
 
         The plan ends with the cycle in which a queue becomes empty, and before a change of presence has an effect.
         """
-        if not self._cache.is_always_awake and not (is_awake := self._cache.awake(senders, now_ns)).all():
-            senders, cycles = senders[: is_awake.argmin()], 1
         lengths = self._lengths[senders]
         heads = self._tails[senders] - lengths
+        # Presence is looked up for the end of the first turn, so that only this turn can span a change.
+        first_ends_ns = now_ns + self._pool.item(_TURN_ROW, heads.item(0))
+        if not self._cache.is_always_awake:
+            count, cycles = self._while_awake(senders, cycles, now_ns, first_ends_ns)
+            senders, lengths, heads = senders[:count], lengths[:count], heads[:count]
         outcomes = failures = None
         if self._may_fail:
-            positions, outcomes, failures = self._attempts(senders, heads, lengths, cycles, now_ns)
+            positions, outcomes, failures = self._attempts(senders, heads, lengths, cycles, (now_ns, first_ends_ns))
         if outcomes is None or failures is None:
             positions = np.arange(min(cycles, int(lengths.min())))[:, None]
             is_emptied = lengths == len(positions)
@@ -129,13 +133,29 @@ class SenderQueues:
             count, senders, frames, transmit_ns, ends_ns, delays_ns, outcomes, failures, deque(emptying), deque(stops)
         )
 
+    def _while_awake(self, senders: Ints, cycles: int, now_ns: int, first_ends_ns: int) -> tuple[int, int]:
+        """Return how many of the senders come before the first that sleeps, and how many cycles are worth planning."""
+        is_awake = self._cache.awake(senders, first_ends_ns)
+        if not is_awake.all():
+            is_awake[0] = True  # Its turn has begun.
+            return int(is_awake.argmin()) or len(senders), 1
+        awake_ns = int(self._cache.until_ns[senders].min()) - now_ns
+        return len(senders), min(cycles, 2 + awake_ns // (len(senders) * (first_ends_ns - now_ns)))
+
     def _attempts(
-        self, senders: Ints, heads: Ints, lengths: Ints, cycles: int, now_ns: int
+        self, senders: Ints, heads: Ints, lengths: Ints, cycles: int, first_turn_ns: tuple[int, int]
     ) -> tuple[Ints, Ints | None, Ints | None]:
         """Return for each turn the frame's position in its queue, the outcome and the failures, [cycles, senders]."""
         steps = np.arange(min(cycles, int(lengths.min()) * (self._retries + 1)))[:, None]
         frames = self._pool[0][heads + np.minimum(steps, lengths - 1)]
-        is_unheard = self._are_unheard(frames, now_ns, now_ns + self._pool.item(_TURN_ROW, heads.item(0)))
+        is_unheard = np.zeros(frames.shape, np.bool_)
+        if not self._cache.is_always_awake:
+            begins_ns, ends_ns = first_turn_ns
+            receivers = receivers_of(frames)
+            is_unheard = ~self._cache.awake(receivers.ravel(), ends_ns).reshape(frames.shape)
+            if not is_unheard[0, 0] and not self._presence.awake(receivers.item(0), begins_ns / 1e9):
+                steps, frames, is_unheard = steps[:1], frames[:1], is_unheard[:1]  # Only this attempt comes too early.
+                is_unheard[0, 0] = True
         fails = is_unheard | (frames & LOST != 0)
         failed = self._failures[senders]
         is_troubled = failed > 0
@@ -156,20 +176,11 @@ class SenderQueues:
         is_last = is_last[:-1]
         positions = steps.repeat(len(senders), axis=1)
         positions[:, troubled] = own = is_last.cumsum(axis=0) - is_last
-        final_outcomes = np.where(is_unheard, UNHEARD, DROPPED * fails)
+        final_outcomes = DROPPED * fails + (UNHEARD - DROPPED) * is_unheard
         outcomes, failures = np.zeros((2, *positions.shape), np.int64)
         outcomes[:, troubled] = np.where(is_last, final_outcomes[own, columns], REPEATED)
         failures[:, troubled] = steps - np.maximum.accumulate(np.where(is_last, steps, -1 - failed), axis=0)
         return positions, outcomes, failures
-
-    def _are_unheard(self, frames: Frames, now_ns: int, first_ends_ns: int) -> NDArray[np.bool_]:
-        """Tell which frames have a receiver that is away now or, for the first, at the end of its turn."""
-        if self._cache.is_always_awake:
-            return np.zeros(frames.shape, np.bool_)
-        receivers = receivers_of(frames).ravel()
-        is_heard = self._cache.awake(receivers, now_ns)
-        is_heard[0] &= self._presence.awake(receivers.item(0), first_ends_ns / 1e9)
-        return ~is_heard.reshape(frames.shape)
 
     def _places(self) -> Ints:
         """Return the columns of all queues, one queue after the other."""

@@ -99,14 +99,13 @@ class WifiQueue:
         end, joining = 0, []
         for sender, trains in groupby(batch.trains, attrgetter("src")):
             first, end = end, end + sum([train.frames for train in trains])
-            if (turns := self._turns) is not None:
-                self._queues.dequeue(turns)
-                if sender in self._holding:
-                    turns.emptying = deque(turn for turn in turns.emptying if turns.senders[turn] != sender)
-            self._queues.append(sender, columns[:, first:end])
-            if sender not in self._holding:
+            own = columns[:, first:end]
+            if sender in self._holding:
+                own = np.concatenate([self._take_back(sender), own], axis=1)
+            else:
                 self._holding.add(sender)
                 joining.append(sender)
+            self._queues.append(sender, own)
         self._join(joining, now_ns)
 
     def skipped(self, before_s: float) -> Frames:
@@ -139,6 +138,13 @@ class WifiQueue:
     def peers(self, listed: NDArray[np.uint16], node: int, now_s: float) -> NDArray[np.uint16]:
         """Return all listed peers, since the access point reaches everybody."""
         return listed
+
+    def _take_back(self, sender: int) -> NDArray[np.int64]:
+        """Take out the queue of a sender that is about to get more frames, so that no planned turn empties it."""
+        if (turns := self._turns) is not None:
+            self._queues.dequeue(turns)
+            turns.emptying = deque(turn for turn in turns.emptying if turns.senders[turn] != sender)
+        return self._queues.take(sender)
 
     def _arrivals(self, now_ns: int) -> Frames:
         self._advance(now_ns)

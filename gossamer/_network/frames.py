@@ -7,6 +7,7 @@ of the message in a `FrameTable` (27 bits), and the receiver (16 bits). The nati
 from __future__ import annotations
 
 import struct
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final, NamedTuple, Self
 
@@ -139,8 +140,7 @@ class FrameTable:
             counts.append(train.frames)
             total += train.frames
             lasts.append(total - 1)
-        frames = np.array(offsets, np.int64).repeat(counts)
-        frames += np.arange(total)
+        frames = np.arange(total) + (np.array(offsets).repeat(counts) if total > len(trains) else offsets)
         if self._marks_ends:
             frames[lasts] |= URGENT
         return Batch(trains, frames, counts, lasts)
@@ -156,8 +156,8 @@ class FrameTable:
 
     def count_by_message(self, frames: Frames) -> Iterable[tuple[Header, int]]:
         """Return the first header in each slot that frames belong to, and how many of them do."""
-        slots, counts = np.unique(frames >> _SLOT_SHIFT & _SLOT_MASK, return_counts=True)
-        return zip([Header.of(self._data[slot]) for slot in slots.tolist()], counts.tolist(), strict=True)
+        counts = Counter((frames >> _SLOT_SHIFT & _SLOT_MASK).tolist())
+        return [(Header.of(self._data[slot]), count) for slot, count in counts.items()]
 
     def links_of(self, frames: Frames) -> NDArray[np.int64]:
         """Return for each frame a number that identifies its source and its receiver."""

@@ -55,9 +55,9 @@ class PresenceCache:
         """Tell which of some nodes are awake at one time, or each at its own of ascending times."""
         awake = self.is_awake[nodes]
         while (stale := (self.until_ns[nodes] <= times_ns).nonzero()[0]).size:
-            asked, firsts = np.unique(nodes[stale], return_index=True)
-            asked_ns = np.broadcast_to(times_ns, nodes.shape)[stale[firsts]]
-            for node, at_ns in zip(asked.tolist(), asked_ns.tolist(), strict=True):
+            asked_ns = times_ns[stale].tolist() if isinstance(times_ns, np.ndarray) else [times_ns] * len(stale)
+            earliest_ns = dict(zip(reversed(nodes[stale].tolist()), reversed(asked_ns), strict=True))
+            for node, at_ns in earliest_ns.items():
                 self.is_awake[node], until_ns = self._presence.state(node, at_ns)
                 self.until_ns[node] = min(until_ns, _NEVER)
             awake[stale] = self.is_awake[nodes[stale]]

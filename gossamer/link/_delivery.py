@@ -72,6 +72,7 @@ class Delivery:
 
     def sweep(self, under_way: Frames) -> None:
         """Let the table forget all messages that are neither under way, nor held back, nor in use."""
+        self._waiting.read_frames()
         held = np.array([frame for own in self._held.values() for frame in own], np.int64)
         is_lent = self._in_process.is_lent if self._in_process else lambda message: False
         self._table.sweep(joined([under_way, held]), is_lent)

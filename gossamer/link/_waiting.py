@@ -8,7 +8,7 @@ from collections import defaultdict
 
 import numpy as np
 
-from gossamer._network.frames import CORRUPTED, Frames, FrameTable, WholeMessage
+from gossamer._network.frames import CORRUPTED, URGENT, Frames, FrameTable, WholeMessage, joined
 from gossamer.experiment._frames import has_independent_frames
 from gossamer.job import Job
 from gossamer.spec.errors import FrameError
@@ -33,6 +33,7 @@ class Waiting:
         self._seen: dict[tuple[int, int], ReplayWindow] = defaultdict(ReplayWindow)  # by receiver and sender
         self._reassemblers = [Reassembler(int(job.config["reassembly"])) for _ in nodes]
         self._messages = [0 for _ in nodes]  # since each node's last wait ended
+        self._unread: list[Frames] = []
         self._ends_s: dict[int, float] = {}  # by waiting node
 
     @property
@@ -42,7 +43,15 @@ class Waiting:
 
     def count(self, frames: Frames) -> None:
         """Note data frames that are passed to their nodes in this order."""
-        if not self._wanted:
+        if self._wanted:
+            self._unread.append(frames)
+            if np.count_nonzero(frames & URGENT):  # No other frame completes a message.
+                self.read_frames()
+
+    def read_frames(self) -> None:
+        """Follow up the frames that were noted, after which the table may forget them."""
+        frames, self._unread = joined(self._unread), []
+        if not len(frames):
             return
         if self._key is not None:
             frames = frames[frames & CORRUPTED == 0]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Protocol
@@ -228,13 +228,18 @@ class Dialogue:
         self._seq[node] = seq = self._seq.item(node) + 1
         self._transport.send(node, [Header(WIRE_VERSION, type_, 0, 0, COORDINATOR, node, round_, seq, 0, 1, 0).pack()])
 
-    def hear(self, timeout_s: float) -> Iterator[tuple[int, int, int, bytes]]:
-        """Wait so long for what nodes say; return node, type, round and message of each. Lost nodes are told."""
+    def hear(self, timeout_s: float) -> Iterable[tuple[int, int, int, bytes]]:
+        """Wait so long for what nodes say; return node, type, round and message of each.
+
+        The result is false if nothing came. Lost nodes are reported as usual.
+        """
         try:
             came = self._transport.receive(timeout_s)
         except NodeLostError as error:
             self.lose(error)
-            return iter(())
+            return ()
+        if not came:
+            return ()
         return self._messages_in_process(came) if self._is_in_process else self._messages(came)
 
     def _messages_in_process(self, came: Sequence[tuple[int, bytes]]) -> Iterator[tuple[int, int, int, bytes]]:

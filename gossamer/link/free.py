@@ -188,17 +188,10 @@ class FreeCoordinator(Coordinator):
 
     def _pump(self) -> None:
         """Carry what there is, waiting for the first of it."""
-        self._carry()
-        now_s = self._now_s()
-        # The clock adds a timeout to its time. That is exact if the time at most doubles, so skipping changes no bit.
-        until_s = min(
-            self._medium.next_s(2 * now_s if self._is_virtual else 0.0), self._resting.next_s, self._waiting.next_s
-        )
-        heard = self._dialogue.hear(max(0.0, min(until_s - now_s, self._poll_s)))
-        if self._is_virtual:
-            self._hand_over(self._medium.skipped(min(until_s, self._now_s())))
+        if not self._is_virtual:
+            self._carry()
         done: list[int] = []
-        for node, type_, round_, message in heard:
+        for node, type_, round_, message in self._hear():
             self._delivery.drop(self._dialogue.gone)
             self._heard_s[node] = self._clock_s()
             at = self._done[node]
@@ -219,12 +212,26 @@ class FreeCoordinator(Coordinator):
         for node in done:
             self._training_s[node] = self._now_s() - self._asked_s[node]
         self._sharing.update(done)
-        self._let_merge(node for node in done if not self._medium.holds(node))
+        self._let_merge([node for node in done if not self._medium.holds(node)])
         self._carry()
-        for node in self._resting.due(self._now_s()):
-            self._end_rest(node)
+        if self._resting:
+            for node in self._resting.due(self._now_s()):
+                self._end_rest(node)
         if self._clock_s() - self._looked_s >= self._poll_s:
             self._look_for_silence()
+
+    def _hear(self) -> Iterable[tuple[int, int, int, bytes]]:
+        """Wait for what nodes say, or for the next event. Frames that a virtual clock has skipped come before it."""
+        now_s, gone = self._now_s(), len(self._dialogue.gone)
+        # The clock adds a timeout to its time. That is exact if the time at most doubles, so skipping changes no bit.
+        medium_s = self._medium.next_s(2 * now_s if self._is_virtual else 0.0)
+        until_s = min(medium_s, self._resting.next_s, self._waiting.next_s)
+        heard = self._dialogue.hear(max(0.0, min(until_s - now_s, self._poll_s)))
+        now_s = self._now_s()
+        # If nothing else happens now, the next `_carry` takes the skipped frames along.
+        if self._is_virtual and (heard or self._waiting.next_s <= now_s or len(self._dialogue.gone) > gone):
+            self._hand_over(self._medium.skipped(min(until_s, now_s)))
+        return heard
 
     def _let_merge(self, nodes: Iterable[int]) -> None:
         """Let those of these nodes wait that are done, as their frames are sent; let all merge whose wait is over."""
