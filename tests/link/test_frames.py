@@ -1,13 +1,25 @@
 """Handles of frames, and the agenda that keeps arrays of them."""
 
 import math
+import struct
 
 import numpy as np
 import pytest
 
 from gossamer._network._frame_agenda import FrameAgenda
-from gossamer._network.frames import URGENT, FrameTable, joined, receivers_of
+from gossamer._network.frames import URGENT, FrameTable, WholeMessage, joined, receivers_of
+from gossamer.link._delivery import Delivery
+from gossamer.link._in_process import InProcess
+from gossamer.link._waiting import Waiting
+from gossamer.link.free import medium_of
 from gossamer.spec.wire import Frame, Reassembler, ReplayWindow, pack_frame
+from tests.link_fakes import KEY, small_job
+
+
+def whole_message(frames, frame_bytes, last_bytes):
+    """Return the record of a message from node 1 to node 0."""
+    record = struct.pack("<BBxxHHIIxxHHH", 3, 16, 1, 0, 0, 1, frames, frame_bytes, last_bytes)
+    return WholeMessage.of(record, None)
 
 
 @pytest.mark.parametrize("kind", [np.int64, np.float64])
@@ -42,6 +54,37 @@ def test_a_sweep_keeps_what_is_under_way_or_needed_and_frees_the_other_slots():
     kept = np.concatenate([frames[[3, 5, 11]], later])
     assert [table.data_of(one) for one in kept.tolist()] == [frame(seq) for seq in (3, 5, 11, *range(20, 37))]
     assert table.links_of(later[:1]).tolist() == [64980 << 16 | 320]
+
+
+def test_a_link_skips_frames_only_up_to_the_limit(tmp_path):
+    link = {"bandwidth_kbps": [8, 8], "delay_ms": 20_000.0}  # A frame of 1,000 bytes takes a second.
+    medium = medium_of(small_job(tmp_path, experiment={"pace": "free"}, link=link))
+    now_s, stops = 0.5, []
+    medium.offer(FrameTable().add([whole_message(10, 1000, 250)]), now_s)
+    while (now_s := medium.next_s(2 * now_s)) < math.inf:
+        stops.append((now_s, len(medium.arrivals(now_s)), medium.holds(1)))
+    assert stops[:4] == [(1.5, 0, True), (2.5, 0, True), (4.5, 0, True), (8.5, 0, True)]
+    assert stops[4:] == [(9.75, 0, False), (21.5, 1, False), (29.75, 9, False)]
+
+
+def test_a_message_that_stays_incomplete_can_be_forgotten_while_a_node_waits(tmp_path):
+    class Nobody(InProcess):
+        def deliver(self, table, frames):
+            pass
+
+        def is_lent(self, message):
+            return False
+
+    job = small_job(tmp_path, experiment={"pace": "free"}, time={"wait_messages": 1, "wait_s": 5.0})
+    table = FrameTable(marks_ends=True)
+    waiting = Waiting(job, KEY, table)
+    delivery = Delivery(table, Nobody(), [None] * 4, waiting, None)
+    waiting.begin(0, 0.0)
+    delivery.hand_over(table.add([whole_message(3, 100, 50)]).frames[:2])
+    delivery.sweep(joined([]))
+    # This takes the same slot, and repeats a sequence number that the node has seen.
+    delivery.hand_over(table.add([whole_message(1, 50, 50)]).frames)
+    assert waiting.end_due(1.0) == []
 
 
 def test_a_window_notes_several_numbers_at_once():

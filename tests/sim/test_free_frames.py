@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from gossamer._network import WifiQueue
+from gossamer._network.frames import FrameTable
 from gossamer._network.medium import Links
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import Journal
@@ -33,6 +34,8 @@ CASES = {
     },
     "waiting for slices": {"time": {"wait_messages": 5, "wait_s": 0.03}, "link": {"loss": 0.1, "delay_ms": 4.0}},
     "rules": {"policy": {"name": "push_sum", **JOINED}, "time": {"round_every_s": 0.3}},
+    "held back": {"policy": {"name": "push_sum", **JOINED}, "link": {"mtu_bytes": 1024}},
+    "leaving at work": {"churn": {"absent": [{"node": 4, "leaves_s": 0.0219}]}},
 }
 # Version 0.30.0, which carried each frame by itself, gave these digests.
 RELEASED = {
@@ -44,6 +47,8 @@ RELEASED = {
     ("links", "waiting"): "a71022531eea",
     ("links", "waiting for slices"): "ec89028fa3e7",
     ("links", "rules"): "c09ba1b7a09f",
+    ("links", "held back"): "4b3e806336c4",
+    ("links", "leaving at work"): "7369f4a8c723",
     ("wifi", "plain"): "d589cddcb455",
     ("wifi", "joined"): "828a95694ddf",
     ("wifi", "faults"): "15e065e8cf8e",
@@ -52,6 +57,8 @@ RELEASED = {
     ("wifi", "waiting"): "1243e81ac07d",
     ("wifi", "waiting for slices"): "426eb2476022",
     ("wifi", "rules"): "35f2177d6263",
+    ("wifi", "held back"): "f846836be968",
+    ("wifi", "leaving at work"): "5851863056ec",
     ("radio", "faults"): "ad389b2c0187",
     ("radio", "delays"): "b42c230352fe",
     ("radio", "sleep"): "edcec6248416",
@@ -98,6 +105,7 @@ def digest(job, folder, monkeypatch):
 
 @pytest.mark.parametrize(("medium", "case"), RELEASED)
 def test_every_frame_has_the_fate_and_the_place_that_it_had_alone(medium, case, tmp_path, monkeypatch):
+    monkeypatch.setattr(FrameTable, "is_crowded", True)  # Whatever can be forgotten is, at the first chance.
     assert digest(job_of(tmp_path, medium, case), tmp_path, monkeypatch) == RELEASED[medium, case]
 
 
