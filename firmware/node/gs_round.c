@@ -100,6 +100,23 @@ static void tell_done(gs_node_t *node, uint32_t phase)
 
 /* --- a round (SPEC.md 4.3) -------------------------------------------------------------------------------------- */
 
+/* Whether the model is a perceptron that can use vectors, and nothing but the optimizer needs its gradient. */
+static bool descends_directly(const gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    return GS_LANES > 1 && node->transposed && !node->objective && !config->model.plan &&
+           !gs_rules_see_gradient(node) && !(node->samplewise && node->samplewise->gradient) &&
+           gs_score_of(config).source != GS_FROM_STEPS;
+}
+
+/* Whether the weights of the round's start serve only to recover from divergence, and the descent saves them if need be. */
+static bool saves_start_late(const gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    return gs_node_is_lender(node) && descends_directly(node) && config->policy != GS_POLICY_GIST &&
+           !gs_rules_exist(config);
+}
+
 gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
 {
     if (round == node->round && (node->sharing_done || gs_round_is_committed(node))) {
@@ -124,7 +141,7 @@ gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
     gs_lr_begin_round(&node->state->rate, &node->config, gs_node_schedule_round(node));
     if (gs_config_is_frugal(&node->config)) {
         gs_frugal_begin_mean(node, !node->listens);
-    } else {
+    } else if (!saves_start_late(node)) {
         memcpy(node->start, node->w, node->config.model.parameters * sizeof(float));
     }
     if (node->average) {
@@ -267,37 +284,35 @@ static const uint16_t *take_batch(void *ctx)
     return rows;
 }
 
-/* If a perceptron trains with plain SGD and nothing else needs its gradient, take steps that never store one. A simulated
-   node takes all its steps at once, since it has no messages to attend to between them. */
-static bool descend_directly(gs_node_t *node)
+/* A simulated node takes all its steps at once, since it has no messages to attend to between them. */
+static void descend_directly(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
-    const gs_optimizer_t *optimizer = &config->optimizer;
-    const uint32_t steps = node->port.lent ? node->local_steps - node->cursor : 1;
-    const float rate = node->state->rate.lr * (1.0f - node->damping);
-    const bool is_plain =
-        optimizer->kind == GS_OPTIMIZER_SGD && optimizer->momentum == 0.0f && optimizer->weight_decay == 0.0f;
-    const bool needs_gradient = node->objective || config->model.plan || gs_rules_see_gradient(node) ||
-                                (node->samplewise && node->samplewise->gradient) ||
-                                gs_score_of(config).source == GS_FROM_STEPS;
-    if (!node->transposed || !is_plain || needs_gradient || !gs_perceptron_can_descend(rate)) {
-        return false;
-    }
-    const gs_descent_t descent = {&node->samples, take_batch, node, config->batch, steps, rate};
+    const gs_descent_t descent = {.samples = &node->samples,
+                                  .next_rows = take_batch,
+                                  .ctx = node,
+                                  .batch = config->batch,
+                                  .steps = gs_node_is_lender(node) ? node->local_steps - node->cursor : 1,
+                                  .optimizer = &config->optimizer,
+                                  .rate = node->state->rate.lr,
+                                  .state = node->optimizer,
+                                  .gradient = node->gradient,
+                                  .start = saves_start_late(node) ? node->start : NULL};
     gs_frugal_guard(node, true);
-    gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch, node->transposed);
+    const bool is_surely_finite =
+        gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch, node->transposed);
     gs_frugal_guard(node, false);
     if (node->cursor == node->local_steps) {
-        end_training(node, false);
+        end_training(node, is_surely_finite);
     }
-    return true;
 }
 #endif
 
 static void train_step(gs_node_t *node)
 {
 #if GS_LANES > 1
-    if (descend_directly(node)) {
+    if (descends_directly(node)) {
+        descend_directly(node);
         return;
     }
 #endif

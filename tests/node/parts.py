@@ -112,8 +112,9 @@ void gs_optimizer_step(const gs_optimizer_t *optimizer, uint32_t parameters, flo
                        float *state);
 void parts_logits(const gs_model_t *model, const float *w, const gs_samples_t *samples, uint32_t count, float *logits,
                   float *scratch);
-void parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps, float rate, float *loss,
-                   float *g, float *scratch);
+bool parts_descend(const gs_model_t *model, float *w, const gs_batch_t *first, uint32_t steps,
+                   const gs_optimizer_t *optimizer, float rate, float *state, float *start, float *loss, float *g,
+                   float *scratch);
 """
 
 

@@ -15,9 +15,16 @@ from tests.node.naive_nn import model_words, perceptron
 from tests.node.nn_cases import FLOAT, U8
 from tests.node.parts import load
 
-RATE, STEPS, SAMPLES = np.float32(0.1), 4, 150
+RATE, SAMPLES = np.float32(0.1), 150
 SCALE = np.float32(1 / 255)
 INF, NAN = np.inf, np.nan
+ONE = np.float32(1)
+OPTIMIZERS = {
+    "plain": {},
+    "decay": {"weight_decay": 0.01},
+    "momentum": {"momentum": 0.9},
+    "adam": {"kind": 1, "beta1": 0.9, "beta2": 0.999, "epsilon": 1e-7, "weight_decay": 0.001},
+}
 
 
 @dataclass(frozen=True)
@@ -27,6 +34,7 @@ class Problem:
     density: float = 0.15
     kind: int = U8
     offset: float = 0.0
+    steps: int = 5
 
 
 # Between them, these take each layout of the weights with 4, 8 and 16 lanes, with and without partial vectors.
@@ -34,11 +42,12 @@ PROBLEMS = {
     "one strip": Problem((64, 48, 10), 16),
     "partial vectors": Problem((203, 101, 37, 3), 21),
     "several blocks": Problem((130, 270, 140, 5), 9, kind=FLOAT),
-    "one sample": Problem((150, 70, 66, 4), 1),
+    "one sample": Problem((150, 70, 66, 4), 1, steps=12),
     "two strips of samples": Problem((140, 110, 7), 67),
     "three strips of samples": Problem((71, 50, 3), 131, 0.05, FLOAT),
     "narrow": Problem((300, 12, 10), 50, 0.1),
     "narrow floats": Problem((301, 7, 10), 70, 0.05, FLOAT),
+    "one step": Problem((150, 70, 4), 4, steps=1),
     "one layer": Problem((257, 10), 3),
     "one wide layer": Problem((100, 90), 33, 0.05),
     "no zeros": Problem((301, 70, 9), 35, offset=-0.125),
@@ -87,30 +96,49 @@ def draw(problem):
     pairs = zip(problem.widths, problem.widths[1:], strict=False)
     w = np.concatenate([rng.normal(0, (2 / inputs) ** 0.5, (inputs + 1) * outputs) for inputs, outputs in pairs])
     labels = rng.integers(0, problem.widths[-1], SAMPLES).astype(np.uint8)
-    rows = rng.integers(0, SAMPLES, (STEPS, problem.batch)).astype(np.uint16)
+    rows = rng.integers(0, SAMPLES, (problem.steps, problem.batch)).astype(np.uint16)
     return Data(problem, stored, labels, w.astype(np.float32), rows)
 
 
-def by_numpy(data):
+def optimized(optimizer, rate, w, g, state):
+    """Return the weights and the optimizer's state after a step of SPEC.md 3.7."""
+    number = {name: np.float32(value) for name, value in optimizer.items()}
+    if "weight_decay" in number:
+        g = g + number["weight_decay"] * w
+    if "kind" in number:
+        beta1, beta2 = number["beta1"], number["beta2"]
+        pow1, pow2, m, v = state or (ONE, ONE, 0 * ONE, 0 * ONE)
+        pow1, pow2 = pow1 * beta1, pow2 * beta2
+        m, v = beta1 * m + (ONE - beta1) * g, beta2 * v + (ONE - beta2) * (g * g)
+        step = rate / (ONE - pow1) * m / (np.sqrt(v * (ONE / (ONE - pow2))) + number["epsilon"])
+        return w - step, (pow1, pow2, m, v)
+    if "momentum" in number:
+        g = number["momentum"] * (state[0] if state else 0 * ONE) + g
+        state = (g,)
+    return w - rate * g, state
+
+
+def by_numpy(data, optimizer):
     network, x, labels = data.network, data.x, data.labels.astype(np.int64)[:, None]
-    w, total, gradients = data.w[:, None], np.float32(0), []
+    w, total, gradients, state = data.w, np.float32(0), [], ()
     with np.errstate(all="ignore"):
-        logits = forward(network, w, x)[..., 0].T
+        logits = forward(network, w[:, None], x)[..., 0].T
         for rows in data.rows:
-            trained = train_batch(network, w, x[:, rows], labels[rows])
+            trained = train_batch(network, w[:, None], x[:, rows], labels[rows])
             total += trained.loss[0]
             gradients.append(trained.gradient[:, 0])
-            w = w - data.rate * trained.gradient
-    return {"logits": logits, "gradient": gradients[0], "weights": w[:, 0], "loss": total}
+            w, state = optimized(optimizer, data.rate, w, gradients[-1], state)
+    state = np.hstack([np.zeros(0, np.float32), *state])
+    return {"logits": logits, "gradient": gradients[0], "weights": w, "loss": total, "state": state}
 
 
-def by_core(parts, data):
+def by_core(parts, data, optimizer):
     ffi, lib, problem = parts.ffi, parts.lib, data.problem
     model, _ = parts.model(data.words)
     held = parts.give(data.stored), parts.give(data.labels)
     fields = {"features": held[0], "labels": held[1], "type": problem.kind}
     samples = ffi.new("gs_samples_t *", fields | {"scale": data.scale, "offset": problem.offset})
-    w, g = parts.give(data.w, "float"), parts.room(len(data.w), "float")
+    w, g, start = parts.give(data.w, "float"), parts.room(len(data.w), "float"), parts.room(len(data.w), "float")
     scratch = parts.give(np.full(lib.gs_nn_scratch_floats(model, problem.batch), NAN, np.float32), "float")
     rows, loss = parts.give(data.rows, "uint16_t"), ffi.new("float *")
     logits = parts.room(SAMPLES * problem.widths[-1], "float")
@@ -118,8 +146,15 @@ def by_core(parts, data):
     batch = ffi.new("gs_batch_t *", {"samples": samples, "rows": rows, "count": problem.batch})
     lib.gs_nn_gradient(model, w, batch, ffi.NULL, 0, g, scratch)
     found = {"logits": parts.take(logits, "f4").reshape(SAMPLES, -1), "gradient": parts.take(g, "f4")}
-    lib.parts_descend(model, w, batch, STEPS, data.rate, loss, g, scratch)
-    return found | {"weights": parts.take(w, "f4"), "loss": np.float32(loss[0])}
+
+    optimizer = ffi.new("gs_optimizer_t *", optimizer)
+    state = parts.room(lib.gs_optimizer_floats(optimizer, len(data.w)), "float")
+    lib.gs_optimizer_reset(optimizer, len(data.w), state)
+    if lib.parts_descend(model, w, batch, problem.steps, optimizer, data.rate, state, start, loss, g, scratch):
+        assert np.isfinite(parts.take(w, "f4")).all()
+    else:
+        assert_same_bits({"start": parts.take(start, "f4")}, {"start": data.w})
+    return found | {"weights": parts.take(w, "f4"), "loss": np.float32(loss[0]), "state": parts.take(state, "f4")}
 
 
 def assert_same_bits(found, expected):
@@ -135,15 +170,17 @@ def parts(build_name):
 
 
 @cache
-def expected(name):
-    return by_numpy(draw(PROBLEMS[name]))
+def expected(name, optimizer):
+    return by_numpy(draw(PROBLEMS[name]), OPTIMIZERS[optimizer])
 
 
 @pytest.mark.parametrize("name", PROBLEMS)
 def test_skipping_zeros_changes_no_bit(parts, name):
     data = draw(PROBLEMS[name])
-    assert np.isfinite(expected(name)["weights"]).all() and (expected(name)["weights"] != data.w).any()
-    assert_same_bits(by_core(parts, data), expected(name))
+    for optimizer, fields in OPTIMIZERS.items():
+        weights = expected(name, optimizer)["weights"]
+        assert np.isfinite(weights).all() and (weights != data.w).any()
+        assert_same_bits(by_core(parts, data, fields), expected(name, optimizer))
 
 
 def unused_weight(value):
@@ -206,7 +243,8 @@ HAZARDS = {
 
 @pytest.mark.parametrize("hazard", HAZARDS)
 def test_products_are_not_skipped_where_that_would_change_a_bit(parts, hazard):
-    for name in ("partial vectors", "several blocks", "one sample", "narrow", "narrow floats", "one wide layer"):
+    names = ("partial vectors", "several blocks", "one sample", "one step", "narrow", "narrow floats", "one wide layer")
+    for name, optimizer in [*((name, "plain") for name in names), ("narrow", "momentum"), ("one sample", "adam")]:
         data = draw(PROBLEMS[name])
         HAZARDS[hazard](data)
-        assert_same_bits(by_core(parts, data), by_numpy(data))
+        assert_same_bits(by_core(parts, data, OPTIMIZERS[optimizer]), by_numpy(data, OPTIMIZERS[optimizer]))

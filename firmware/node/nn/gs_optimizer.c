@@ -96,8 +96,9 @@ static void step_sgd(const gs_optimizer_t *optimizer, uint32_t parameters, float
 
 #endif
 
+/* Without `moments`, m and v are those in the state. Only a call that `begins` a step advances the powers. */
 static void step_adam(const gs_optimizer_t *optimizer, uint32_t parameters, float lr, float *w, const float *g,
-                      float *state)
+                      float *state, float *const *moments, bool begins)
 {
     const float beta1 = optimizer->beta1;
     const float beta2 = optimizer->beta2;
@@ -107,8 +108,14 @@ static void step_adam(const gs_optimizer_t *optimizer, uint32_t parameters, floa
     const float weight_decay = optimizer->weight_decay;
     float *restrict m = state + POWERS;
     float *restrict v = m + parameters;
-    state[0] = state[0] * beta1;
-    state[1] = state[1] * beta2;
+    if (GS_LANES > 1 && moments) {
+        m = moments[0];
+        v = moments[1];
+    }
+    if (GS_LANES == 1 || begins) {
+        state[0] = state[0] * beta1;
+        state[1] = state[1] * beta2;
+    }
     const float a = lr / (1.0f - state[0]);
     const float c = 1.0f / (1.0f - state[1]);
 #if GS_TUNED
@@ -140,8 +147,27 @@ void gs_optimizer_step(const gs_optimizer_t *optimizer, uint32_t parameters, flo
                        float *state)
 {
     if (optimizer->kind == GS_OPTIMIZER_ADAM) {
-        step_adam(optimizer, parameters, lr, w, g, state);
+        step_adam(optimizer, parameters, lr, w, g, state, NULL, true);
     } else {
         step_sgd(optimizer, parameters, lr, w, g, state);
     }
 }
+
+#if GS_LANES > 1
+
+float *gs_optimizer_moment(const gs_optimizer_t *optimizer, uint32_t parameters, float *state, uint32_t number)
+{
+    return state + (optimizer->kind == GS_OPTIMIZER_ADAM ? POWERS : 0) + (size_t)number * parameters;
+}
+
+void gs_optimizer_step_part(const gs_optimizer_t *optimizer, float lr, float *state, const gs_optimizer_part_t *part,
+                            bool is_first)
+{
+    if (optimizer->kind == GS_OPTIMIZER_ADAM) {
+        step_adam(optimizer, part->count, lr, part->w, part->g, state, part->moments, is_first);
+    } else {
+        step_sgd(optimizer, part->count, lr, part->w, part->g, part->moments[0]);
+    }
+}
+
+#endif

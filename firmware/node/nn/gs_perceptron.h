@@ -5,6 +5,7 @@
 
 #include "../base/gs_inline.h"
 #include "gs_model.h"
+#include "gs_optimizer.h"
 #include "gs_panel.h"
 #include "gs_samples.h"
 
@@ -38,11 +39,13 @@ const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *bat
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
 
-/* With vectors, many batches go faster if the first layer is transposed once for all of them. This is the room for it. */
-static inline size_t gs_perceptron_transposed_floats(const gs_model_t *model)
+/* With vectors, many batches go faster if the first layer is transposed once for all of them. This is the room for its
+   weights and their moments. */
+static inline size_t gs_perceptron_transposed_floats(const gs_model_t *model, const gs_optimizer_t *optimizer)
 {
-    const bool is_used = GS_LANES > 1 && gs_model_is_perceptron(model);
-    return is_used ? GS_LANES + model->inputs * gs_perceptron_row(model->layer->outputs) : 0;
+    const size_t weights = model->inputs * gs_perceptron_row(model->layer->outputs);
+    return GS_LANES > 1 && gs_model_is_perceptron(model) ? GS_LANES + (1 + gs_optimizer_moments(optimizer)) * weights
+                                                         : 0;
 }
 
 #if GS_LANES > 1
@@ -50,21 +53,23 @@ static inline size_t gs_perceptron_transposed_floats(const gs_model_t *model)
 void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
                            float *scratch, float *transposed);
 
-/* Steps of SGD without momentum or weight decay. */
+/* Several steps of training. */
 typedef struct {
     const gs_samples_t *samples;
     const uint16_t *(*next_rows)(void *ctx); /* the samples of the next batch */
     void *ctx;
     uint32_t batch;
     uint32_t steps;
-    float rate; /* one that gs_perceptron_can_descend accepts */
+    const gs_optimizer_t *optimizer;
+    float rate;
+    float *state;    /* the optimizer's */
+    float *gradient; /* [P] of scratch */
+    float *start;    /* [P], or NULL. It gets the former weights unless the new ones are surely finite. */
 } gs_descent_t;
 
-bool gs_perceptron_can_descend(float rate);
-
-/* Take the steps, and add each one's loss to *loss. The bits are those of gs_nn_gradient and gs_optimizer_step, but no
-   gradient is stored, and weights whose gradient is zero are not touched. */
-void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
+/* Take the steps, and add each one's loss to *loss. Returns whether the weights are then surely finite. The bits are those of
+   gs_nn_gradient and gs_optimizer_step, but weights move while their gradient is in registers or in the level 1 cache. */
+bool gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
                            float *transposed);
 #else
 /* Add the gradient by a layer's weights to a product whose b is the panel and whose columns are inputs, from number `from`

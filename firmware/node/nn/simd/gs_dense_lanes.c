@@ -101,16 +101,17 @@ static float transposed_gradient_cost(const gs_dense_t *dense, float density)
     return masked_cost(dense->x.width, dense->samples, density, dense->outputs);
 }
 
-bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, bool trains)
+bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, uint32_t arrays)
 {
     const float density = density_of(&dense->x, dense->samples);
     const float once = transposing_cost(dense->outputs, dense->x.width);
     const float across = across_samples_cost(dense);
     const float outputs = transposed_outputs_cost(dense, density);
-    if (!trains) {
+    if (arrays == 0) {
         return outputs + once / (float)batches < across;
     }
-    const float with = outputs + transposed_gradient_cost(dense, density) + 2.0f * once / (float)batches;
+    const float with =
+        outputs + transposed_gradient_cost(dense, density) + 2.0f * (float)arrays * once / (float)batches;
     const float reading = 2.0f * transposing_cost(dense->samples, dense->x.width); /* to convert bytes to floats */
     const float gradient = masked_cost(dense->outputs, dense->samples, 0.5f, dense->x.width); /* behind a ReLU */
     return with < reading + (outputs + once < across ? outputs + once : across) + gradient;
@@ -119,19 +120,24 @@ bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, bo
 /* --- the transposed weights ------------------------------------------------------------------------------------- */
 
 /* Each block of outputs has its own padded rows, one per input. */
-static float *transposed_at(const gs_dense_t *dense, uint32_t output, uint32_t columns, uint32_t input)
+static size_t transposed_at(const gs_dense_t *dense, uint32_t output, uint32_t columns, uint32_t input)
 {
-    return dense->transposed + (size_t)output * dense->x.width + (size_t)input * padded(columns);
+    return (size_t)output * dense->x.width + (size_t)input * padded(columns);
 }
 
-/* Transpose a strip of inputs of a block of outputs. Returns whether its weights are moderate. */
-static bool transpose_strip(const gs_dense_t *dense, uint32_t output, uint32_t columns, uint32_t input, float *to)
+/* Whether the weights of a block of outputs are moderate. This reads them in order, which is the fastest way into the cache. */
+static bool is_moderate_block(const gs_dense_t *dense, uint32_t output, uint32_t columns)
+{
+    return gs_are_moderate(dense->w + (size_t)output * dense->x.width, (size_t)columns * dense->x.width);
+}
+
+/* Transpose a strip of inputs of a block of outputs. */
+static void transpose_strip(const gs_dense_t *dense, uint32_t output, uint32_t columns, uint32_t input, float *to)
 {
     const size_t inputs = dense->x.width;
     const uint32_t terms = at_most(dense->x.width - input, STRIP);
     clear_padding(to, terms, columns);
     transpose(dense->w + output * inputs + input, inputs, columns, terms, to, padded(columns));
-    return gs_are_moderate(to, (size_t)terms * padded(columns));
 }
 
 void gs_dense_transpose(gs_dense_t *dense, float *room)
@@ -140,8 +146,9 @@ void gs_dense_transpose(gs_dense_t *dense, float *room)
     dense->is_finite = true;
     for (uint32_t o = 0, columns; o < dense->outputs; o += columns) {
         columns = block_of(dense->outputs - o);
+        dense->is_finite &= is_moderate_block(dense, o, columns);
         for (uint32_t i = 0; i < dense->x.width; i += STRIP) {
-            dense->is_finite &= transpose_strip(dense, o, columns, i, transposed_at(dense, o, columns, i));
+            transpose_strip(dense, o, columns, i, room + transposed_at(dense, o, columns, i));
         }
     }
 }
@@ -152,8 +159,8 @@ void gs_dense_transpose_back(const gs_dense_t *dense, float *w)
     for (uint32_t o = 0, columns; o < dense->outputs; o += columns) {
         columns = block_of(dense->outputs - o);
         for (uint32_t i = 0; i < inputs; i += STRIP) {
-            transpose(transposed_at(dense, o, columns, i), padded(columns), at_most(inputs - i, STRIP), columns,
-                      w + (size_t)o * inputs + i, inputs);
+            transpose(dense->transposed + transposed_at(dense, o, columns, i), padded(columns),
+                      at_most(inputs - i, STRIP), columns, w + (size_t)o * inputs + i, inputs);
         }
     }
 }
@@ -186,22 +193,25 @@ static bool has_negative_zero(const float *numbers, uint32_t count)
 }
 
 /* The lanes of a vector are outputs. */
-static void outputs_by_transposed(const gs_dense_t *dense, float *z)
+static void outputs_by_transposed(gs_dense_t *dense, float *z)
 {
     const float *biases = dense->w + (size_t)dense->outputs * dense->x.width;
     float *start = dense->scratch + PANEL_FLOATS;
+    dense->is_finite = dense->is_finite || !dense->transposed; /* until a block shows otherwise */
     for (uint32_t o = 0, columns; o < dense->outputs; o += columns) {
         columns = block_of(dense->outputs - o);
+        dense->is_finite &= dense->transposed || is_moderate_block(dense, o, columns);
         clear_padding(start, 1, columns);
         memcpy(start, biases + o, columns * sizeof *start);
         const bool may_skip = !has_negative_zero(start, padded(columns));
         gs_masked_product_t product = {
             .start = start, .c = z + o, .c_row = padded(dense->outputs), .columns = padded(columns)};
         for (uint32_t i = 0; i < dense->x.width; i += STRIP) {
-            const bool is_finite =
-                dense->transposed ? dense->is_finite : transpose_strip(dense, o, columns, i, dense->scratch);
-            product.b = dense->transposed ? transposed_at(dense, o, columns, i) : dense->scratch;
-            add_strip(dense, &product, &dense->x, i, may_skip && is_finite);
+            if (!dense->transposed) {
+                transpose_strip(dense, o, columns, i, dense->scratch);
+            }
+            product.b = dense->transposed ? dense->transposed + transposed_at(dense, o, columns, i) : dense->scratch;
+            add_strip(dense, &product, &dense->x, i, may_skip && dense->is_finite);
         }
     }
 }
@@ -246,9 +256,9 @@ void gs_dense_rows_of_outputs(const gs_dense_t *dense, float *z)
     transpose(dense->by_output, row, outputs, row, z, outputs);
 }
 
-void gs_dense_outputs(const gs_dense_t *dense, float *z, bool as_logits)
+void gs_dense_outputs(gs_dense_t *dense, float *z, bool as_logits)
 {
-    if (dense->transposed || gs_dense_gains_by_transposing(dense, 1, false)) {
+    if (dense->transposed || gs_dense_gains_by_transposing(dense, 1, 0)) {
         outputs_by_transposed(dense, z);
         if (as_logits) {
             const uint32_t row = padded(dense->outputs);
@@ -257,6 +267,7 @@ void gs_dense_outputs(const gs_dense_t *dense, float *z, bool as_logits)
         }
     } else {
         outputs_across_samples(dense);
+        dense->is_finite = false;
         if (!as_logits) {
             gs_dense_rows_of_outputs(dense, z);
         }
@@ -340,20 +351,23 @@ static void gradient_by_outputs(const gs_dense_t *dense, const gs_dense_rows_t *
     }
 }
 
-/* This updates the transposed weights if there are any, and otherwise writes the gradient g. */
-static void gradient_by_inputs(const gs_dense_t *dense, const gs_dense_rows_t *dz, float *g, const float *rate)
+static void gradient_by_inputs(const gs_dense_t *dense, const gs_dense_rows_t *dz, const gs_dense_update_t *update)
 {
     const uint32_t inputs = dense->x.width;
     mask_columns(dense, &dense->x, dz->is_moderate);
     for (uint32_t o = 0, columns; o < dense->outputs; o += columns) {
         columns = block_of(dense->outputs - o);
         for (uint32_t i = 0; i < inputs; i += STRIP) {
-            gs_masked_product_t product = outer_products(dense, &dense->x, i, dz, o, rate);
-            product.c = dense->transposed ? transposed_at(dense, o, columns, i) : dense->scratch;
+            gs_masked_product_t product = outer_products(dense, &dense->x, i, dz, o, update->rate);
+            const size_t at = transposed_at(dense, o, columns, i);
+            product.c = update->rate ? dense->transposed + at : dense->scratch;
             product.c_row = product.columns = padded(columns);
             sum_over_samples(dense, &product);
             if (!dense->transposed) {
-                transpose(product.c, product.c_row, product.rows, columns, g + (size_t)o * inputs + i, inputs);
+                float *g = update->target + (size_t)o * inputs + i;
+                transpose(product.c, product.c_row, product.rows, columns, g, inputs);
+            } else if (!update->rate) {
+                update->take(update->ctx, at, product.c, product.rows * product.columns);
             }
         }
     }
@@ -381,15 +395,14 @@ static bool gradient_gains_by_transposing(const gs_dense_t *dense, const gs_dens
            masked_cost(dense->outputs, dense->samples, density_of(dz, dense->samples), inputs);
 }
 
-void gs_dense_gradient(gs_dense_t *dense, const gs_dense_rows_t *dz, float *target, const float *rate)
+void gs_dense_gradient(const gs_dense_t *dense, const gs_dense_rows_t *dz, const gs_dense_update_t *update)
 {
-    if (rate ? dense->transposed != NULL : gradient_gains_by_transposing(dense, dz)) {
-        gradient_by_inputs(dense, dz, target, rate);
+    if (dense->transposed || (!update->rate && gradient_gains_by_transposing(dense, dz))) {
+        gradient_by_inputs(dense, dz, update);
     } else {
-        gradient_by_outputs(dense, dz, target, rate);
+        gradient_by_outputs(dense, dz, update->target, update->rate);
     }
-    gradient_of_biases(dense, dz, target + (size_t)dense->outputs * dense->x.width, rate);
-    dense->is_finite = dense->is_finite && dense->x.is_moderate && dz->is_moderate;
+    gradient_of_biases(dense, dz, update->target + (size_t)dense->outputs * dense->x.width, update->rate);
 }
 
 #endif

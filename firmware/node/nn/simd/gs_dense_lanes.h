@@ -26,7 +26,7 @@ typedef struct {
     uint32_t outputs;
     const float *w;    /* W, followed by the biases */
     float *transposed; /* takes the place of W after gs_dense_transpose; otherwise NULL */
-    bool is_finite;    /* whether `transposed` is known to be */
+    bool is_finite;    /* whether W is known to be finite */
     float *by_output;  /* [gs_perceptron_row(outputs)][gs_perceptron_row(samples)] */
     float *scratch;    /* gs_dense_scratch_floats */
 } gs_dense_t;
@@ -34,8 +34,9 @@ typedef struct {
 /* `width` is the greatest number of inputs or outputs. */
 size_t gs_dense_scratch_floats(uint32_t width, uint32_t samples);
 
-/* Whether a transposed copy of W pays for so many batches like this one. */
-bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, bool trains);
+/* Whether a transposed copy of W pays for so many batches like this one. Training changes so many `arrays` of W's shape,
+   which are transposed too; a test changes none. */
+bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, uint32_t arrays);
 
 /* Copy W to `room`, which has x.width * gs_perceptron_row(outputs) floats, and use that copy from now on. */
 void gs_dense_transpose(gs_dense_t *dense, float *room);
@@ -45,7 +46,7 @@ void gs_dense_transpose_back(const gs_dense_t *dense, float *w);
 
 /* Compute W x + b. It goes to the padded rows z, which have room for gs_perceptron_row(samples) samples. With `as_logits`, it
    goes to by_output instead, and z is scratch. */
-void gs_dense_outputs(const gs_dense_t *dense, float *z, bool as_logits);
+void gs_dense_outputs(gs_dense_t *dense, float *z, bool as_logits);
 
 /* Copy by_output to such rows. */
 void gs_dense_rows_of_outputs(const gs_dense_t *dense, float *z);
@@ -53,8 +54,16 @@ void gs_dense_rows_of_outputs(const gs_dense_t *dense, float *z);
 /* Write the slopes by the inputs to the padded rows dx. W must not be transposed. */
 void gs_dense_input_slopes(const gs_dense_t *dense, const gs_dense_rows_t *dz, float *dx);
 
-/* Write the gradient of W and b to `target`. With a moderate rate of at least +0, `target` is the layer's parameters
-   instead, which take a step of plain SGD. Only that form allows a transposed W. */
-void gs_dense_gradient(gs_dense_t *dense, const gs_dense_rows_t *dz, float *target, const float *rate);
+/* What becomes of a gradient. */
+typedef struct {
+    float
+        *target; /* This has the layout of W and b. It gets the gradient or, if there is a rate, a step of plain SGD. */
+    const float *rate; /* NULL, or a moderate number of at least +0 */
+    /* Without a rate, the gradient of a transposed W goes here instead, in parts that begin at transposed[at]. */
+    void (*take)(void *ctx, size_t at, const float *gradient, uint32_t count);
+    void *ctx;
+} gs_dense_update_t;
+
+void gs_dense_gradient(const gs_dense_t *dense, const gs_dense_rows_t *dz, const gs_dense_update_t *update);
 
 #endif

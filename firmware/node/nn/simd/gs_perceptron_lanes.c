@@ -123,54 +123,58 @@ static void apply_gate(float *values, const float *gate, size_t count)
     }
 }
 
-static float *pass_forward(const batch_pass_t *pass)
+static float *pass_forward(batch_pass_t *pass)
 {
-    gs_dense_t dense = pass->first;
+    gs_dense_t later;
+    gs_dense_t *dense = &pass->first;
     for (uint32_t l = 1; l < pass->model->layers; ++l) {
-        float *z = outputs_of(pass, &dense);
-        gs_dense_outputs(&dense, z, false);
+        float *z = outputs_of(pass, dense);
+        gs_dense_outputs(dense, z, false);
         if (pass->model->layer[l - 1].relu) {
-            apply_gate(z, z, floats_of(pass, dense.outputs));
+            apply_gate(z, z, floats_of(pass, dense->outputs));
         }
-        dense = later_layer(pass, l, z);
+        later = later_layer(pass, l, z);
+        dense = &later;
     }
-    gs_dense_outputs(&dense, dense.scratch + pass->at.slopes[0], true);
-    return dense.by_output;
+    gs_dense_outputs(dense, dense->scratch + pass->at.slopes[0], true);
+    return dense->by_output;
 }
 
-/* `target` and `rate` are those of gs_dense_gradient, for the whole model. */
-static void pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float *target, const float *rate)
+/* Go back through all layers but the first, and return the slopes by its outputs. `target` and `rate` are those of
+   gs_dense_update_t, for the whole model. */
+static gs_dense_rows_t pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float *target, const float *rate)
 {
     const gs_model_t *model = pass->model;
     float *const scratch = pass->first.scratch;
     pass->first.x.is_moderate = has_moderate_samples(pass, samples);
-    for (uint32_t l = model->layers; l-- > 0;) {
-        gs_dense_t later = l > 0 ? later_layer(pass, l, inputs_of(pass, l)) : pass->first;
-        gs_dense_rows_t dz = {scratch + pass->at.slopes[l % 2], later.outputs, false, NULL};
+    for (uint32_t l = model->layers - 1;; --l) {
+        gs_dense_t dense = l > 0 ? later_layer(pass, l, inputs_of(pass, l)) : pass->first;
+        gs_dense_rows_t dz = {scratch + pass->at.slopes[l % 2], dense.outputs, false, NULL};
         if (l == model->layers - 1) {
-            gs_dense_rows_of_outputs(&later, dz.at);
+            gs_dense_rows_of_outputs(&dense, dz.at);
         }
         dz.is_moderate = gs_are_moderate(dz.at, floats_of(pass, dz.width));
-        if (l > 0) {
-            float *dx = scratch + pass->at.slopes[1 - l % 2];
-            const size_t count = floats_of(pass, later.x.width);
-            later.x.is_moderate = gs_are_moderate(later.x.at, count);
-            gs_dense_input_slopes(&later, &dz, dx);
-            if (model->layer[l - 1].relu) {
-                apply_gate(dx, later.x.at, count);
-            }
+        if (l == 0) {
+            return dz;
         }
-        gs_dense_gradient(l > 0 ? &later : &pass->first, &dz, target + model->layer[l].at, rate);
+        float *dx = scratch + pass->at.slopes[1 - l % 2];
+        const size_t count = floats_of(pass, dense.x.width);
+        dense.x.is_moderate = gs_are_moderate(dense.x.at, count);
+        gs_dense_input_slopes(&dense, &dz, dx);
+        if (model->layer[l - 1].relu) {
+            apply_gate(dx, dense.x.at, count);
+        }
+        gs_dense_gradient(&dense, &dz, &(gs_dense_update_t){.target = target + model->layer[l].at, .rate = rate});
     }
 }
 
 /* Keep the first layer transposed for so many batches like this one, if that pays. Bytes then need no conversion. */
-static void prepare_for(batch_pass_t *pass, const gs_batch_t *batch, uint32_t batches, bool trains, float *room)
+static void prepare_for(batch_pass_t *pass, const gs_batch_t *batch, uint32_t batches, uint32_t arrays, float *room)
 {
     gs_dense_t *first = &pass->first;
     const gs_samples_t *samples = batch->samples;
     read_samples(pass, batch, 0, first->samples < GS_DENSE_PROBED ? first->samples : GS_DENSE_PROBED);
-    if (!gs_dense_gains_by_transposing(first, batches, trains)) {
+    if (!gs_dense_gains_by_transposing(first, batches, arrays)) {
         return;
     }
     gs_dense_transpose(first, gs_lanes_aligned(room));
@@ -185,7 +189,7 @@ static void prepare_for(batch_pass_t *pass, const gs_batch_t *batch, uint32_t ba
 
 float *gs_perceptron_forward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *scratch)
 {
-    const batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
+    batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
     read_samples(&pass, batch, 0, batch->count);
     return pass_forward(&pass);
 }
@@ -201,7 +205,8 @@ const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *bat
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch)
 {
     batch_pass_t pass = begin_pass(model, w, batch->count, scratch);
-    pass_backward(&pass, batch->samples, g, NULL);
+    const gs_dense_rows_t dz = pass_backward(&pass, batch->samples, g, NULL);
+    gs_dense_gradient(&pass.first, &dz, &(gs_dense_update_t){.target = g});
 }
 
 /* The logits of up to GS_LANES samples from number s of the pass on, which began at number `first` of the batch. */
@@ -223,7 +228,7 @@ void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_bat
     for (uint32_t first = 0; first < batch->count; first += MEASURED_AT_ONCE) {
         pass.first.samples = gs_panel_next(batch->count, first, MEASURED_AT_ONCE);
         if (first == 0 && transposed) {
-            prepare_for(&pass, batch, (batch->count - 1) / MEASURED_AT_ONCE + 1, false, transposed);
+            prepare_for(&pass, batch, (batch->count - 1) / MEASURED_AT_ONCE + 1, 0, transposed);
         }
         read_samples(&pass, batch, first, pass.first.samples);
         (void)pass_forward(&pass);
@@ -234,33 +239,121 @@ void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_bat
     }
 }
 
-bool gs_perceptron_can_descend(float rate)
+/* --- several steps of training ---------------------------------------------------------------------------------- */
+
+typedef struct {
+    batch_pass_t pass;
+    const gs_descent_t *descent;
+    float *w;
+    float *start; /* NULL once the first layer's former weights are there, or if nobody wants them */
+    uint32_t moments;
+    bool is_finite; /* all weights, after the last step */
+} descending_t;
+
+/* The first layer with one of its moments in the place of W. */
+static gs_dense_t moment_of(const descending_t *it, uint32_t number)
 {
-    return gs_are_moderate(&rate, 1) && gs_bits_of(rate) >> 31 == 0;
+    const gs_descent_t *descent = it->descent;
+    gs_dense_t dense = it->pass.first;
+    dense.w = gs_optimizer_moment(descent->optimizer, it->pass.model->parameters, descent->state, number);
+    dense.transposed += (1 + number) * (dense.x.width * gs_perceptron_row(dense.outputs));
+    return dense;
 }
 
-void gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
+static void move_transposed(void *ctx, size_t at, const float *gradient, uint32_t count)
+{
+    descending_t *it = ctx;
+    gs_optimizer_part_t part = {count, it->pass.first.transposed + at, gradient, {NULL, NULL}};
+    for (uint32_t m = 0; m < it->moments; ++m) {
+        part.moments[m] = moment_of(it, m).transposed + at;
+    }
+    gs_optimizer_step_part(it->descent->optimizer, it->descent->rate, it->descent->state, &part, at == 0);
+    it->pass.first.is_finite &= gs_are_moderate(part.w, count);
+}
+
+/* Let the optimizer move the parameters that are not transposed. */
+static void move_others(const descending_t *it)
+{
+    const gs_descent_t *descent = it->descent;
+    const uint32_t parameters = it->pass.model->parameters;
+    const uint32_t first = it->pass.first.transposed ? it->pass.model->layer->weights : 0;
+    gs_optimizer_part_t part = {parameters - first, it->w + first, descent->gradient + first, {NULL, NULL}};
+    for (uint32_t m = 0; m < it->moments; ++m) {
+        part.moments[m] = gs_optimizer_moment(descent->optimizer, parameters, descent->state, m) + first;
+    }
+    gs_optimizer_step_part(descent->optimizer, descent->rate, descent->state, &part, first == 0);
+}
+
+/* The first layer's weights in w are about to be overwritten. They are most of a model, so they are saved only if the
+   training may still diverge. `ends_finite` says that they will then have their final, finite values. */
+static void before_overwriting(descending_t *it, bool ends_finite)
+{
+    const uint32_t weights = it->pass.model->layer->weights;
+    it->is_finite = ends_finite && gs_are_moderate(it->w + weights, it->pass.model->parameters - weights);
+    if (it->start && !it->is_finite) {
+        memcpy(it->start, it->w, weights * sizeof *it->w);
+        it->start = NULL;
+    }
+}
+
+/* Go back and move the weights. Plain SGD needs no stored gradient, if its rate leaves a zero gradient without effect. */
+static void descend_backward(descending_t *it, bool is_last)
+{
+    const gs_descent_t *descent = it->descent;
+    gs_dense_t *first = &it->pass.first;
+    const bool is_plain = it->moments == 0 && descent->optimizer->weight_decay == 0.0f &&
+                          gs_are_moderate(&descent->rate, 1) && gs_bits_of(descent->rate) >> 31 == 0;
+    const gs_dense_update_t update = {is_plain ? it->w : descent->gradient, is_plain ? &descent->rate : NULL,
+                                      move_transposed, it};
+    const gs_dense_rows_t dz = pass_backward(&it->pass, descent->samples, update.target, update.rate);
+    first->is_finite &= !is_plain || (first->x.is_moderate && dz.is_moderate);
+    if (!first->transposed) {
+        before_overwriting(it, is_last && is_plain && first->is_finite);
+    }
+    gs_dense_gradient(first, &dz, &update);
+    if (!is_plain) {
+        move_others(it);
+    }
+}
+
+bool gs_perceptron_descend(const gs_model_t *model, float *w, const gs_descent_t *descent, float *loss, float *scratch,
                            float *transposed)
 {
-    batch_pass_t pass = begin_pass(model, w, descent->batch, scratch);
+    const uint32_t weights = model->layer->weights;
+    const uint32_t moments = gs_optimizer_moments(descent->optimizer);
+    descending_t it = {begin_pass(model, w, descent->batch, scratch), descent, w, descent->start, moments, false};
+    const gs_dense_t *first = &it.pass.first;
+    gs_batch_t batch = {descent->samples, descent->next_rows(descent->ctx), 0, descent->batch, NULL};
+    if (it.start) {
+        memcpy(it.start + weights, w + weights, (model->parameters - weights) * sizeof *w);
+    }
+    prepare_for(&it.pass, &batch, descent->steps, 1 + moments, transposed);
+    for (uint32_t m = 0; first->transposed && m < moments; ++m) {
+        gs_dense_t moment = moment_of(&it, m);
+        gs_dense_transpose(&moment, moment.transposed);
+    }
     for (uint32_t step = 0; step < descent->steps; ++step) {
-        const gs_batch_t batch = {descent->samples, descent->next_rows(descent->ctx), 0, descent->batch, NULL};
         float sum = 0.0f;
-        if (step == 0) {
-            prepare_for(&pass, &batch, descent->steps, true, transposed);
-        }
-        read_samples(&pass, &batch, 0, batch.count);
-        (void)pass_forward(&pass);
+        batch.rows = step > 0 ? descent->next_rows(descent->ctx) : batch.rows;
+        read_samples(&it.pass, &batch, 0, batch.count);
+        (void)pass_forward(&it.pass);
         for (uint32_t s = 0; s < batch.count; s += GS_LANES) {
-            const gs_outputs_t out = logits_from(&pass, &batch, 0, s);
+            const gs_outputs_t out = logits_from(&it.pass, &batch, 0, s);
             gs_task_gradient(&out, 1.0f / (float)batch.count, &sum);
         }
         *loss = *loss + sum / (float)batch.count;
-        pass_backward(&pass, batch.samples, w, &descent->rate);
+        descend_backward(&it, step + 1 == descent->steps);
     }
-    if (pass.first.transposed) {
-        gs_dense_transpose_back(&pass.first, w);
+    if (first->transposed) {
+        before_overwriting(&it, first->is_finite);
+        gs_dense_transpose_back(first, w);
+        for (uint32_t m = 0; m < moments; ++m) {
+            const gs_dense_t moment = moment_of(&it, m);
+            gs_dense_transpose_back(&moment,
+                                    gs_optimizer_moment(descent->optimizer, model->parameters, descent->state, m));
+        }
     }
+    return it.is_finite;
 }
 
 #endif

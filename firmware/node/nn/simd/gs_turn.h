@@ -87,7 +87,8 @@ static inline void gs_turn(const float *from, size_t from_row, uint32_t rows, ui
     const uint32_t whole = GS_LANES > 1 ? columns / 4 * 4 : 0;
     uint32_t r = 0;
 #if GS_TURN_SHUFFLES && GS_LANES >= 8
-    for (; whole && r + 8 <= rows; r += 8) {
+    for (; whole && r < rows && rows >= 8; r += 8) {
+        r = r + 8 <= rows ? r : rows - 8; /* The last rows repeat some. */
         for (uint32_t c = 0; c < columns; c += 4) {
             const size_t at = c < whole ? c : columns - 4; /* The last columns repeat some. */
             gs_turn_eight(from + r * from_row + at, from_row, to + at * to_row + r, to_row);
