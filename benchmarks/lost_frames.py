@@ -18,6 +18,7 @@ from statistics import mean
 
 from gossamer import models, twin_sim
 from gossamer.experiment import load_experiment
+from gossamer.twin_sim.native_nodes import node_parts
 
 DIGITS = Path(__file__).parent / "lost_frames"
 FIRST_SEED = 11
@@ -46,7 +47,7 @@ def measure(file: Path, seed: int, frames: str, loss: float) -> Result:
         seconds = time.process_time() - began
         accuracy = mean(row["test_correct"] / row["test_count"] for row in reports[-1])
         bytes_sent = sum(row["bytes_sent"] for rows in reports for row in rows)
-        return Result(accuracy, bytes_sent, place.facts["node_bytes"], seconds)
+        return Result(accuracy, bytes_sent, sum(node_parts(job.image, "GS_LANES=1").values()), seconds)
 
 
 def compare(file: Path, seeds: int) -> str:
