@@ -120,3 +120,17 @@ def test_a_checkpoint_holds_the_weights_whichever_array_they_are_in(saved, tmp_p
         for number in range(saved, 3):
             place.round(number)
         assert np.array_equal(place.weights().view(np.uint32), run(job, "numpy", tmp_path, 1)[1])
+
+
+@pytest.mark.parametrize("optimizer", [{}, {"momentum": 0.9}, {"optimizer": "adam"}], ids=["plain", "momentum", "adam"])
+@pytest.mark.parametrize(("batch", "steps", "lr"), [(1, 9, 1e30), (2, 1, 3.4e38), (16, 3, 1e30)])
+def test_a_diverged_perceptron_goes_back_to_the_weights_of_its_start(optimizer, batch, steps, lr, tmp_path):
+    """The simulator saves those weights only once it sees that the round may diverge."""
+    tables = experiment(RING, nodes=3) | {"model": {"layers": [64, 100, 10]}}
+    tables["train"] = {"batch": batch, "local_steps": steps, "lr": lr, **optimizer}
+    job = prepare(tables, tmp_path)
+    expected_rows, expected_weights = run(job, "numpy", tmp_path, 1)
+    rows, weights = run(job, "native", tmp_path, 1)
+    assert any(row["diverged"] for of_round in expected_rows for row in of_round)
+    assert first_difference(expected_rows, rows) is None
+    assert np.array_equal(weights, expected_weights)
