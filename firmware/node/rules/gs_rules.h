@@ -156,6 +156,7 @@ typedef struct {
     bool sends_to_all;         /* every message goes to all peers, so a fleet can broadcast it */
     bool fills_gaps;           /* it calls `message`, so its parts must all be of the weights, or none */
     bool has_zero_gaps;        /* none are */
+    bool only_reads_weights;   /* `see_gradient` surely leaves them as they are */
     const char *sets_steps_at; /* where `begin_round` sets `local_steps`; NULL: it does not */
 
     /* Parts of the core that are linked only if a class names them here. */

@@ -135,10 +135,14 @@ void gs_rules_write_targets(gs_rules_node_t *view)
 
 /* --- a step ----------------------------------------------------------------------------------------------------- */
 
-/* The greatest magnitude among the weights and the gradient, as bits. */
-static uint32_t step_magnitude(const gs_node_t *node)
+/* The greatest magnitude in the gradient and, unless they are left out, in the weights, as bits. */
+static uint32_t step_magnitude(const gs_node_t *node, bool omits_weights)
 {
-    return greatest_magnitude(node->w, node->gradient, node->config.model.parameters);
+    const uint32_t parameters = node->config.model.parameters;
+    if (GS_LANES > 1 && omits_weights) {
+        return greatest_magnitude(node->gradient, node->gradient, parameters);
+    }
+    return greatest_magnitude(node->w, node->gradient, parameters);
 }
 
 /* Show a step to a class: place the arrays of the batch behind its scratch memory, and write the targets. */
@@ -182,9 +186,11 @@ static void call_see_gradient(gs_rules_node_t *view, uint32_t number)
     const gs_node_t *node = view->node;
     const gs_rules_class_t *rules = class_of(node, number);
     /* Training that diverges is no fault of the rules, and what overflows in them is found with it (SPEC.md 4.3). */
-    const bool was_finite = rules->see_gradient_writes_at && step_magnitude(node) < INFINITY_BITS;
+    const bool defers_weights = GS_LANES > 1 && rules->only_reads_weights; /* They matter only if a NaN appears. */
+    const bool was_finite = rules->see_gradient_writes_at && step_magnitude(node, defers_weights) < INFINITY_BITS;
     rules->see_gradient(view);
-    if (was_finite && step_magnitude(node) > INFINITY_BITS) {
+    if (was_finite && step_magnitude(node, defers_weights) > INFINITY_BITS &&
+        (!defers_weights || greatest_magnitude(node->w, node->w, view->parameters) < INFINITY_BITS)) {
         gs_rules_fail(view, GS_RULES_FAULT_GRADIENT, rules->see_gradient_writes_at);
     }
     keep(node, number, view);

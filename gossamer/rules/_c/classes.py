@@ -57,6 +57,10 @@ class ClassWriter:
         rows |= {name: f"{prefix}_{name}" for name in self._read.entries}
         rows |= {f"{name}_writes_at": text(where) for name, where in self._writes.blamed(self._read).items()}
         rows |= {name: "true" for name, needed in needs(self._read).items() if needed}
+        # A further pass through the model may move its running statistics.
+        passes_again = not uses(self._read).isdisjoint(("compute", "backward"))
+        if "see_gradient_writes_at" in rows and not passes_again and not self._writes.reaches_weights("see_gradient"):
+            rows["only_reads_weights"] = "true"
         if "needs_targets" in rows:
             rows["write_targets"] = "gs_rules_write_targets"
         if "set samples" in uses(self._read):

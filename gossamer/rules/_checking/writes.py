@@ -39,6 +39,10 @@ class Writes:
         """Return the home and name of each array that a method names in order to write to it."""
         return {(array.home, array.name) for array in self._own[method]}
 
+    def reaches_weights(self, method: str) -> bool:
+        """Tell whether a method, or a helper that it reaches, names the weights in order to write to them."""
+        return any(("node", "w") in self.of(reached) for reached in self._reached[method])
+
     def blamed(self, read: ReadClass) -> dict[str, str]:
         """Return file and line for each entry that writes weights or the gradient, to report a NaN with.
 
