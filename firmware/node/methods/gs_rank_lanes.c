@@ -256,12 +256,13 @@ static uint32_t count_at_least(const uint32_t *keys, uint32_t count, uint32_t le
     return found;
 }
 
-/* Return the greatest bound that at least `top` of the keys reach, or 0 if there are fewer keys. */
+/* Return a bound that the fewest keys reach, but at least `top`, or 0 if there are fewer keys. */
 static uint32_t bound_of_top(const uint32_t *keys, uint32_t count, uint32_t top)
 {
     uint32_t bound = 0;
-    for (uint32_t bit = 1u << 31; bit != 0; bit >>= 1) {
-        bound |= count_at_least(keys, count, bound | bit) >= top ? bit : 0;
+    for (uint32_t bit = 1u << 31, found = count; bit != 0 && found != top; bit >>= 1) {
+        found = count_at_least(keys, count, bound | bit);
+        bound |= found >= top ? bit : 0;
     }
     return bound;
 }

@@ -36,6 +36,12 @@
                  i < gs_to; ++i)
 #define GS_RULES_SUM_ADD(total, term) *gs_term++ = term
 
+/* Term i is terms[i] or, if there are `others`, the square of its difference from others[i]. */
+GS_INLINE float gs_rules_term(const float *terms, const float *others, size_t i)
+{
+    return others ? (terms[i] - others[i]) * (terms[i] - others[i]) : terms[i];
+}
+
 /* Add a full block of terms to *total in parallel, or return false if that might change the result.
 
    Between two powers of 2, floats are evenly spaced. While a sum stays there, each term moves it by the same number of steps
@@ -43,18 +49,18 @@
    adds some of the terms to the total, and the lanes' steps are added as integers. Each lane does so from an even and from
    an odd start, which stay one step apart unless there is such a tie. No term may be negative, so that a sum which ends
    in the range has never left it. */
-static inline bool gs_rules_add_block(float *total, const float *terms)
+GS_INLINE bool gs_rules_add_block(float *total, const float *terms, const float *others)
 {
     typedef float gs_floats_t __attribute__((vector_size(4 * GS_LANES)));
     typedef uint32_t gs_steps_t __attribute__((vector_size(4 * GS_LANES)));
     if (!(*total > 0.0f && gs_is_finite(*total))) {
         uint32_t any = gs_bits_of(*total); /* Zeros, as between equal models, add up to zero. */
         for (size_t i = 0; i < GS_RULES_TERMS; ++i) {
-            any |= gs_bits_of(terms[i]);
+            any |= gs_bits_of(gs_rules_term(terms, others, i));
         }
         return any == 0;
     }
-    if ((gs_bits_of(terms[0]) | gs_bits_of(terms[1]) | gs_bits_of(terms[2]) | gs_bits_of(terms[3])) >> 31) {
+    if (!others && (gs_bits_of(terms[0]) | gs_bits_of(terms[1]) | gs_bits_of(terms[2]) | gs_bits_of(terms[3])) >> 31) {
         return false; /* Most blocks with mixed signs give up here, before any work is wasted. */
     }
     const uint32_t bits = gs_bits_of(*total);
@@ -72,9 +78,15 @@ static inline bool gs_rules_add_block(float *total, const float *terms)
         {
             gs_floats_t lanes;
             memcpy(&lanes, terms + i + v * GS_LANES, sizeof lanes);
+            if (others) {
+                gs_floats_t other;
+                memcpy(&other, others + i + v * GS_LANES, sizeof other);
+                lanes = (lanes - other) * (lanes - other);
+            } else {
+                signs |= (gs_steps_t)lanes;
+            }
             even[v] = even[v] + lanes;
             odd[v] = odd[v] + lanes;
-            signs |= (gs_steps_t)lanes;
         }
     }
     /* A lane with a negative term, a tie or too many steps counts so many that the sum leaves its range. */
@@ -99,15 +111,20 @@ static inline bool gs_rules_add_block(float *total, const float *terms)
     return true;
 }
 
-/* Return total + terms[0] + terms[1] + ..., for up to GS_RULES_TERMS terms. */
-static inline float gs_rules_add_terms(float total, const float *terms, uint32_t count)
+/* Add up to GS_RULES_TERMS terms of gs_rules_term to a total, in their order. */
+GS_INLINE float gs_rules_add_some(float total, const float *terms, const float *others, uint32_t count)
 {
-    if (count < GS_RULES_TERMS || !gs_rules_add_block(&total, terms)) {
+    if (count < GS_RULES_TERMS || !gs_rules_add_block(&total, terms, others)) {
         for (uint32_t i = 0; i < count; ++i) {
-            total = total + terms[i];
+            total = total + gs_rules_term(terms, others, i);
         }
     }
     return total;
+}
+
+static inline float gs_rules_add_terms(float total, const float *terms, uint32_t count)
+{
+    return gs_rules_add_some(total, terms, NULL, count);
 }
 
 #endif

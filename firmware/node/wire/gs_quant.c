@@ -17,6 +17,13 @@ static float greatest(uint32_t bits)
     return (float)((1u << (bits - 1)) - 1);
 }
 
+/* The bits of a float's magnitude, which are ordered as the magnitudes are; 0 for NaN. */
+static inline int32_t size_unless_nan(uint32_t bits)
+{
+    const int32_t size = (int32_t)(bits & 0x7fffffffu);
+    return size & -(size <= 0x7f800000);
+}
+
 void gs_quant_see(gs_quant_range_t *range, const float *values, uint32_t count, uint32_t bits)
 {
     range->count += count;
@@ -27,8 +34,7 @@ void gs_quant_see(gs_quant_range_t *range, const float *values, uint32_t count, 
     } else if (GS_LANES > 1 && bits < 16) { /* Compilers turn only a plain maximum into vectors. */
         int32_t max = (int32_t)range->max;
         for (size_t i = 0; i < count; ++i) {
-            const int32_t size = (int32_t)(gs_bits_of(values[i]) & 0x7fffffffu);
-            const int32_t counted = size & -(size <= 0x7f800000);
+            const int32_t counted = size_unless_nan(gs_bits_of(values[i]));
             max = counted > max ? counted : max;
         }
         range->max = (uint32_t)max;
@@ -53,8 +59,15 @@ float gs_quant_scale(const gs_quant_range_t *range, uint32_t bits)
 /* The field of a value, 2 to 8 bits wide. */
 static inline uint32_t field_of(float value, float scale, float limit)
 {
+#if GS_LANES > 1 /* Vectors clamp the magnitude faster as an integer. */
+    const uint32_t bits = gs_bits_of(value / scale);
+    const int32_t most = scale == 0.0f ? 0 : (int32_t)gs_bits_of(limit);
+    const int32_t size = size_unless_nan(bits);
+    const float x = gs_float_of((uint32_t)(size < most ? size : most) | (bits & 0x80000000u));
+#else
     float x = scale == 0.0f ? 0.0f : value / scale;
     x = x > limit ? limit : x < -limit ? -limit : x == x ? x : 0.0f; /* what is not finite, no receiver takes */
+#endif
     return (uint32_t)(int32_t)gs_rintf(x);
 }
 
