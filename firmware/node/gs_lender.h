@@ -35,12 +35,15 @@ struct gs_lender {
     /* See gs_lender_begin_message. */
     void (*begin_message)(gs_lender_t *lender, const gs_lender_contents_t *contents);
     bool lends_weights; /* begin_message has chosen to lend the weights instead of a copy; see gs_loan_t. */
+    /* If this is not NULL, the node may lend its weights. Its merge then writes the new ones here, and swaps the two arrays,
+       one of which is in the arena. */
+    float *spare;
     /* Take over the mean of the node's weights and the waiting messages, which are whole models. The port reads the FIFO during
        the call, and settles the weights as gs_merge_settle does, before the node's next step or frame. */
     void (*defer_mean)(gs_lender_t *lender, float own);
     bool is_deferred; /* This is set by defer_mean, until the port has settled the weights. */
-    /* The port has computed the CRCs for the next report, with that mean. */
-    bool has_crcs;
+    /* Compute the CRCs for the next report, unless that was done with the mean. */
+    void (*finish_crcs)(gs_lender_t *lender);
     uint32_t weights_crc;
     uint32_t tensor_crcs[2 * GS_LAYERS_ROOM];
 };
@@ -50,7 +53,7 @@ typedef struct {
     uint32_t list_back; /* The message's list of units begins so many bytes ahead of the payload. */
     uint32_t listed;    /* Its length; 0 if the message has none. */
     /* If this is not NULL, it points to the values, which are the sender's weights. The payload then holds only its first
-       header, and may go to nothing but defer_mean. */
+       header. If slices of it are missing, it may go to nothing but defer_mean. */
     const float *weights;
     bool is_small; /* gs_lend_is_small */
 } gs_loan_t;
@@ -79,6 +82,26 @@ static inline void gs_lender_begin_message(gs_node_t *node, gs_lender_contents_t
 static inline bool gs_lender_omits_values(gs_node_t *node)
 {
     return gs_node_is_lender(node) && gs_lender_of(node)->lends_weights;
+}
+
+/* Return the weights for a merge to read. If others may be reading them too, node->w becomes the spare array, which the
+   merge must fill. */
+static inline float *gs_lender_swap_weights(gs_node_t *node)
+{
+    float *const w = node->w;
+    if (gs_node_is_lender(node) && gs_lender_of(node)->spare) {
+        node->w = gs_lender_of(node)->spare;
+        gs_lender_of(node)->spare = w;
+    }
+    return w;
+}
+
+/* Fill `count` of the new weights, from number `first` on, with the old ones that gs_lender_swap_weights returned. */
+static inline void gs_lender_carry_over(gs_node_t *node, const float *old, uint32_t first, uint32_t count)
+{
+    if (old != node->w) {
+        memcpy(node->w + first, old + first, count * sizeof *old);
+    }
 }
 
 /* Move `count` weights from number `first` on to their merged values (SPEC.md 6.12). Only builds with vectors have this. */

@@ -45,7 +45,10 @@ static void make_report(gs_node_t *node)
         words[losses[i].word] = gs_is_finite(losses[i].loss) ? gs_bits_of(losses[i].loss) : GS_CANONICAL_NAN;
     }
     words[GS_METRIC_ROUND] = node->round;
-    gs_lender_t *lender = gs_node_is_lender(node) && gs_lender_of(node)->has_crcs ? gs_lender_of(node) : NULL;
+    gs_lender_t *lender = gs_node_is_lender(node) ? gs_lender_of(node) : NULL;
+    if (lender) {
+        lender->finish_crcs(lender);
+    }
     words[GS_METRIC_WEIGHTS_CRC] =
         lender ? lender->weights_crc : gs_crc32(0, node->w, config->model.parameters * sizeof(float));
     words[GS_METRIC_VAL_CORRECT] = score_word(&config->model, node->val_sums, node->n_val);
@@ -66,9 +69,6 @@ static void make_report(gs_node_t *node)
                                       : gs_crc32(0, weights + layer->weights, gs_layer_biases(layer) * sizeof(float)));
             out += 8;
         }
-    }
-    if (lender) {
-        lender->has_crcs = false;
     }
     out = gs_rules_report(node, out);
     gs_node_end_ticks(node, GS_PHASE_EVALUATE);

@@ -134,3 +134,48 @@ def test_a_diverged_perceptron_goes_back_to_the_weights_of_its_start(optimizer, 
     assert any(row["diverged"] for of_round in expected_rows for row in of_round)
     assert first_difference(expected_rows, rows) is None
     assert np.array_equal(weights, expected_weights)
+
+
+ROBUST = {
+    "median": {"robust": "median"},
+    "trimmed mean of joined frames": {"robust": "trimmed", "trim": 2, "frames": "joined"},
+    "clipped": {"robust": "clipped"},
+    "krum": {"name": "krum"},
+}
+
+
+@pytest.mark.parametrize("link", [{}, BAD_LINK], ids=["clean links", "bad links"])
+@pytest.mark.parametrize("case", ROBUST)
+def test_robust_merges_read_the_weights_as_they_were_sent(case, link, tmp_path):
+    tables = experiment(FULL, nodes=7, link=link, **ROBUST[case])
+    assert checked_totals(tables | {"faults": {"liars": 1, "lie": "noise"}}, tmp_path)["merged"] > 0
+
+
+def test_a_message_with_missing_slices_takes_the_place_of_a_rejected_one(tmp_path):
+    tables = experiment(FULL, link={"loss": 0.3, "mtu_bytes": 400}, max_norm=50.0)
+    tables["faults"] = {"liars": 3, "lie": "noise", "lie_factor": 100.0}
+    totals = checked_totals(tables, tmp_path)
+    assert totals["rejected"] > 0
+    assert totals["merged"] > 0
+
+
+SHARING = """
+from gossamer.rules import *
+
+class Mine(Rules):
+    other = scratch(f32, "parameters")
+
+    def share(self):
+        self.pack(1.0)
+        self.send(0)
+        {change}
+        self.send(1)
+"""
+
+
+@pytest.mark.parametrize(
+    "change", ["self.w *= 0.5", "self.other = 0.5 * self.w; self.pack(1.0, self.other)"], ids=["weights", "message"]
+)
+def test_rules_that_go_on_after_sending_their_weights(change, tmp_path):
+    (tmp_path / "mine.py").write_text(SHARING.format(change=change))
+    assert checked_totals(experiment(RING, name="mine.py:Mine"), tmp_path)["merged"] == 3 * 11 * 2

@@ -15,8 +15,8 @@ static uint8_t *bytes_at(const gs_node_t *node, uint32_t place)
     return node->fifo + (size_t)place * node->place_bytes;
 }
 
-/* Slices that come through gs_node_on_fragment stay in their sender's message, and are only ticked off. They are copied if the
-   message is read before it is complete. */
+/* Slices that come through gs_node_on_fragment stay in their sender's message, and are only ticked off. They are copied if a
+   reader opens the message before it is complete. */
 #if GS_LANES > 1
 static bool is_lent_fragment(const gs_node_t *node)
 {
@@ -82,12 +82,18 @@ static bool tick_off(const gs_node_t *node, uint32_t place, const gs_frame_t *fr
 #define tick_off(node, place, frame) false
 #endif
 
-/* Where the message at a place is, which may be lent. */
+/* Where the message at a place is. If it is lent, it also has the slices that have not arrived. */
+static const uint8_t *bytes_or_lent(const gs_node_t *node, uint32_t place)
+{
+    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
+    return lent ? lent : bytes_at(node, place);
+}
+
+/* The same with only the slices that have arrived. */
 static const uint8_t *message_at(const gs_node_t *node, uint32_t place)
 {
     copy_partial(node, place);
-    const uint8_t *lent = node->port.lent ? node->port.lent[place] : NULL;
-    return lent ? lent : bytes_at(node, place);
+    return bytes_or_lent(node, place);
 }
 
 /* NULL if places have no names. */
@@ -130,11 +136,17 @@ void gs_fifo_move(gs_node_t *node, uint32_t to, uint32_t from)
     const uint32_t place = place_of(node, from);
     if (to != from) {
 #if GS_LANES > 1
-        const uint8_t *message = message_at(node, place);
+        const uint8_t *message = bytes_or_lent(node, place);
         const bool was_lending = node->lending;           /* A control message may be in work. */
         node->lending = message != bytes_at(node, place); /* What is lent stays where it is. */
         append(node, place_of(node, to), message, node->fifo_lens[place]);
         node->lending = was_lending;
+        if (open_checklist(node, place)) {
+            gs_lender_checklist_t *checklists = gs_lender_of(node)->checklists;
+            const gs_lender_checklist_t unused = checklists[place_of(node, to)];
+            checklists[place_of(node, to)] = checklists[place];
+            checklists[place] = unused;
+        }
 #else
         gs_fifo_keep(node);
         node->fifo_lens[place_of(node, to)] = node->fifo_lens[place];
@@ -316,7 +328,9 @@ gs_err_t gs_fifo_take_slice(gs_node_t *node, uint32_t peer, const gs_frame_t *fr
         return GS_OK;
     }
     uint32_t place;
-    const float field = gs_load_f32(frame->payload + 4);
+    /* The slices of a lent message agree, and only the first header need exist. */
+    const size_t ahead = is_lent_fragment(node) ? (size_t)frame->fragment * gs_slice_room(&node->config) : 0;
+    const float field = gs_load_f32(frame->payload - ahead + 4);
     const gs_err_t err = admit(node, peer, field, &place);
     if (err) {
         return err;
@@ -341,8 +355,8 @@ bool gs_fifo_accepts(const gs_node_t *node, uint32_t number)
     const uint32_t place = place_of(node, number);
     const gs_fifo_name_t *name = name_at(node, place);
 #if GS_LANES > 1
-    if (!name && gs_fifo_loan(node, number).is_small) {
-        return gs_reader_is_field(&node->config, gs_load_f32(message_at(node, place) + 4));
+    if (gs_fifo_loan(node, number).is_small) {
+        return gs_reader_is_field(&node->config, gs_load_f32(bytes_or_lent(node, place) + 4));
     }
 #endif
     return (name && name->fragments == 0) ||
@@ -360,6 +374,8 @@ void gs_fifo_read(const gs_node_t *node, uint32_t number, gs_reader_t *reader)
     if (loan.listed) {
         gs_reader_borrow(node, reader, (const uint32_t *)(const void *)(node->port.lent[place] - loan.list_back),
                          loan.listed);
+    } else if (loan.weights) {
+        gs_reader_borrow_weights(node, reader, loan.weights);
     }
 #endif
 }
@@ -377,6 +393,12 @@ void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment)
         (void)gs_segment_parse(node, message_at(node, place), node->fifo_lens[place], segment);
         return;
     }
+#if GS_LANES > 1
+    if (open_checklist(node, place)) {
+        (void)gs_slice_find(node, node->port.lent[place], node->fifo_lens[place], 0, segment);
+        return;
+    }
+#endif
     for (uint32_t fragment = 0; !gs_fifo_get_slice(node, number, fragment, segment); ++fragment) {
     }
 }
@@ -386,13 +408,19 @@ const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t 
 {
     const uint32_t place = place_of(node, number);
     *len = node->fifo_lens[place];
-    return message_at(node, place);
+    return bytes_or_lent(node, place);
+}
+
+const bool *gs_fifo_checklist(const gs_node_t *node, uint32_t number)
+{
+    const gs_lender_checklist_t *checklist = open_checklist(node, place_of(node, number));
+    return checklist ? checklist->has_arrived : NULL;
 }
 
 gs_loan_t gs_fifo_loan(const gs_node_t *node, uint32_t number)
 {
     const uint32_t place = place_of(node, number);
-    const uint8_t *message = message_at(node, place);
+    const uint8_t *message = bytes_or_lent(node, place);
     gs_loan_t loan = {0};
     if (message != bytes_at(node, place)) {
         memcpy(&loan, message - sizeof loan, sizeof loan);

@@ -38,7 +38,7 @@ bool gs_fifo_accepts(const gs_node_t *node, uint32_t number);
 /* Begin to read message `number` of those that wait. */
 void gs_fifo_read(const gs_node_t *node, uint32_t number, gs_reader_t *reader);
 
-/* Take that message apart, or its first slice that has arrived. */
+/* Take that message apart, or one of its slices for the part number and the weight field. */
 void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment);
 
 /* Take one of its slices apart; returns false if that has not arrived. */
@@ -47,6 +47,9 @@ bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment
 #if GS_LANES > 1
 /* Return that message's bytes, and set *len to their number. */
 const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len);
+
+/* If those bytes are lent and include slices that have not arrived, return for each slice whether it has; otherwise NULL. */
+const bool *gs_fifo_checklist(const gs_node_t *node, uint32_t number);
 
 /* Return what its sender lent with it; zeros if it was copied. */
 gs_loan_t gs_fifo_loan(const gs_node_t *node, uint32_t number);

@@ -274,6 +274,19 @@ static void average(gs_node_t *node, float others)
     }
 }
 
+/* With vectors, merges that go through the coordinates in their order settle each while it is in the cache. */
+static bool is_settled(gs_node_t *node)
+{
+    const uint32_t robust = node->config.robust;
+    if (GS_LANES == 1 || node->gap) {
+        return false;
+    }
+    if (robust != GS_ROBUST_NONE) {
+        return robust != GS_ROBUST_CLIPPED;
+    }
+    return node->facts.coding != GS_CODING_RANGE || (gs_node_is_lender(node) && gs_lender_of(node)->is_deferred);
+}
+
 /* Merge all that waits; empties the FIFO. */
 static void merge_waiting(gs_node_t *node)
 {
@@ -289,7 +302,7 @@ static void merge_waiting(gs_node_t *node)
     } else {
         average(node, others);
     }
-    if (!(gs_node_is_lender(node) && gs_lender_of(node)->is_deferred)) {
+    if (!is_settled(node)) {
         settle(node);
     }
     node->counters[GS_METRIC_MESSAGES_MERGED] += state->fifo_count;

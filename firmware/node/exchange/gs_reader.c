@@ -13,6 +13,14 @@ void gs_reader_borrow(const gs_node_t *node, gs_reader_t *reader, const uint32_t
         reader->listed = listed - count;
     }
 }
+
+void gs_reader_borrow_weights(const gs_node_t *node, gs_reader_t *reader, const float *weights)
+{
+    reader->rest_bytes = 0;
+    reader->segment.values = (const uint8_t *)weights;
+    reader->segment.fields = node->config.model.parameters;
+    gs_walk_range(&reader->walk, 0, node->config.model.parameters);
+}
 #endif
 
 /* Move on to the next slice that has arrived; returns false if there is none. */

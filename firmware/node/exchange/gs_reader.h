@@ -26,6 +26,9 @@ void gs_reader_open(const gs_node_t *node, gs_reader_t *reader, const uint8_t *m
 /* Let a reader that was just opened take the coordinates of all values from its sender's list, instead of decoding the
    index. An empty list changes nothing. */
 void gs_reader_borrow(const gs_node_t *node, gs_reader_t *reader, const uint32_t *list, uint32_t listed);
+
+/* Let it read a whole model from its sender's weights instead. */
+void gs_reader_borrow_weights(const gs_node_t *node, gs_reader_t *reader, const float *weights);
 #endif
 
 /* Take the next coordinates. Returns their values, which may be in `buffer`, or NULL if none are left. */

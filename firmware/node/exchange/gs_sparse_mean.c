@@ -62,8 +62,13 @@ void gs_sparse_mean(gs_node_t *node, float own)
             scatter_message(node, number, sums);
         }
     }
-    for (size_t c = 0; c < parameters; ++c) {
-        sums.numerators[c] = sums.numerators[c] / sums.denominators[c];
+    for (uint32_t first = 0; first < parameters; first += GS_RUN) {
+        const uint32_t count = gs_min_u32(GS_RUN, parameters - first);
+        float means[GS_RUN];
+        for (size_t c = 0; c < count; ++c) {
+            means[c] = sums.numerators[first + c] / sums.denominators[first + c];
+        }
+        gs_merge_settle(node, means, first, count);
     }
 }
 

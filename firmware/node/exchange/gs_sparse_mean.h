@@ -5,8 +5,8 @@
 #include "../gs_node_internal.h"
 
 #if GS_LANES > 1
-/* Write the mean of the node's weights, which count `own`, and of the waiting messages to node->start. It is NaN where no
-   message has a value. Overwrites node->gradient. */
+/* Settle the node's weights, which count `own`, at their mean with the waiting messages. Overwrites node->start and
+   node->gradient. */
 void gs_sparse_mean(gs_node_t *node, float own);
 #endif
 

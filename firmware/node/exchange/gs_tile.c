@@ -13,6 +13,7 @@ static void read_next_run(const gs_node_t *node, gs_tile_source_t *source)
 void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *source)
 {
     gs_fifo_read(node, message, &source->reader);
+    source->weights = gs_fifo_loan(node, message).weights;
     read_next_run(node, source);
 }
 
@@ -27,6 +28,13 @@ void gs_tile_expect(const void *values, uint32_t skipped, uint32_t bits)
 uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width,
                       const float *gaps, float *row)
 {
+    if (source->weights) {
+        const float *values = source->weights + first;
+        gs_tile_expect(values, GS_TILE, 32);
+        source->row = width == GS_TILE ? values : memcpy(row, values, width * sizeof *row);
+        return width;
+    }
+    source->row = row;
     const gs_run_t *run = &source->run;
     uint32_t next = first;
     /* First copy the runs that follow each other without a gap. For most messages, that is all. */
@@ -61,6 +69,17 @@ uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t 
         }
     }
     return found;
+}
+
+void gs_tile_read_model(const gs_node_t *node, uint32_t message, float *out)
+{
+    const uint32_t parameters = node->config.model.parameters;
+    gs_tile_source_t source;
+    gs_tile_open(node, message, &source);
+    (void)gs_tile_read(node, &source, 0, parameters, node->w, out);
+    if (source.row != out) {
+        memcpy(out, source.row, parameters * sizeof *out);
+    }
 }
 
 #endif

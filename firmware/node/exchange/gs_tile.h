@@ -12,6 +12,8 @@ typedef float gs_tile_row_t[GS_TILE];
 
 /* A waiting message, and the run that is being read from it. */
 typedef struct {
+    const float *weights; /* See gs_loan_t. If there are any, the rest is not used. */
+    const float *row;     /* What gs_tile_read has read last. */
     gs_reader_t reader;
     gs_run_t run;
     const float *values; /* of the run; NULL at the end of the message */
@@ -25,10 +27,13 @@ void gs_tile_expect(const void *values, uint32_t skipped, uint32_t bits);
 void gs_tile_open(const gs_node_t *node, uint32_t message, gs_tile_source_t *source);
 
 /* Write the message's values at `width` coordinates from `first` on to `row`, and those of gaps[width] where it has none.
-   Returns how many it has. Tiles must be read in their order. A liar's slices may overlap, so a value counts only if its
-   coordinate is above all earlier ones. */
+   Returns how many it has, and points source->row at them: a full tile of lent weights stays where it is. Tiles must be read
+   in their order. A liar's slices may overlap, so a value counts only if its coordinate is above all earlier ones. */
 uint32_t gs_tile_read(const gs_node_t *node, gs_tile_source_t *source, uint32_t first, uint32_t width,
                       const float *gaps, float *row);
+
+/* Write all coordinates of a message to `out`, which is not node->w, and the node's own weights where it has none. */
+void gs_tile_read_model(const gs_node_t *node, uint32_t message, float *out);
 
 #endif
 

@@ -111,17 +111,18 @@ void gs_median_lanes_merge(gs_node_t *node)
     }
     gs_tile_row_t row = {0}; /* The columns behind the last coordinate are computed too, and ignored. */
     memset(tile.sorted[0], 0, sizeof row);
+    const float *w = gs_lender_swap_weights(node);
     for (uint32_t first = 0; first < config->model.parameters; first += GS_TILE) {
         const uint32_t width = gs_min_u32(GS_TILE, config->model.parameters - first);
-        memcpy(tile.sorted[0], node->w + first, width * sizeof *row);
-        gs_tile_expect(node->w, first + GS_TILE, 32);
+        memcpy(tile.sorted[0], w + first, width * sizeof *row);
+        gs_tile_expect(w, first + GS_TILE, 32);
         tile.rows = tile.full = 1;
         tile.partial = 0;
         for (uint32_t m = 0; m < waiting; ++m) {
             const uint32_t found = gs_tile_read(node, &sources[m], first, width, absent, row);
             if (found > 0) {
-                count_row(&tile, row, found == width);
-                insert_row(&tile, row);
+                count_row(&tile, sources[m].row, found == width);
+                insert_row(&tile, sources[m].row);
             }
         }
         if (tile.partial) {
@@ -129,7 +130,8 @@ void gs_median_lanes_merge(gs_node_t *node)
         } else {
             average_columns(&tile, false, trim, zero, row);
         }
-        memcpy(node->start + first, row, width * sizeof *row);
+        gs_lender_carry_over(node, w, first, width);
+        gs_merge_settle(node, row, first, width);
     }
 }
 

@@ -8,7 +8,7 @@
 /* The bytes that a merge needs in node->robust. */
 size_t gs_median_lanes_bytes(const gs_config_t *config);
 
-/* Merge the waiting messages into node->start. */
+/* Merge the waiting messages, and settle the weights. */
 void gs_median_lanes_merge(gs_node_t *node);
 #endif
 

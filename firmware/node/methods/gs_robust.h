@@ -7,7 +7,8 @@
 /* Bytes that a robust merge works with. */
 size_t gs_robust_bytes(const gs_config_t *config);
 
-/* Merge the messages that wait by the experiment's rule, to node->start. */
+/* Merge the messages that wait by the experiment's rule, to node->start. With vectors, the median and the trimmed mean
+   settle the weights instead. */
 void gs_robust_merge(gs_node_t *node);
 
 #endif

@@ -34,14 +34,10 @@ static float *table_of(const gs_node_t *node)
                              models_max(&node->config) * (sizeof(gs_tile_row_t) + sizeof(gs_tile_source_t)));
 }
 
-static float add_squared_differences(float total, const float *a, const float *b, uint32_t count)
+__attribute__((nonnull)) static float add_squared_differences(float total, const float *a, const float *b,
+                                                              uint32_t count)
 {
-    GS_RULES_SUM_FOR(total, i, 0u, count)
-    {
-        const float difference = a[i] - b[i];
-        GS_RULES_SUM_ADD(total, difference * difference);
-    }
-    return total;
+    return gs_rules_add_some(total, a, b, count);
 }
 
 static void fill_table(const gs_node_t *node)
@@ -65,8 +61,8 @@ static void fill_table(const gs_node_t *node)
             float *distances = triangle + pair_at(m + 1, 0);
             (void)gs_tile_read(node, &sources[m], first, width, w, rows[m]);
             for (uint32_t other = 0; other <= m; ++other) {
-                distances[other] =
-                    add_squared_differences(distances[other], rows[m], other ? rows[other - 1] : w, width);
+                distances[other] = add_squared_differences(distances[other], sources[m].row,
+                                                           other ? sources[other - 1].row : w, width);
             }
         }
     }
@@ -94,9 +90,7 @@ static void write_arrays(const gs_rules_node_t *view)
         if (pairs->models[i] == 0) {
             memcpy(pairs->arrays[i], view->w, view->parameters * sizeof(float));
         } else {
-            gs_tile_source_t source;
-            gs_tile_open(view->node, pairs->models[i] - 1, &source);
-            (void)gs_tile_read(view->node, &source, 0, view->parameters, view->w, pairs->arrays[i]);
+            gs_tile_read_model(view->node, pairs->models[i] - 1, pairs->arrays[i]);
         }
     }
     pairs->count = 0;

@@ -43,6 +43,9 @@ bool gs_rules_merge(gs_node_t *node)
     if (!rules->merge) {
         return false;
     }
+#if GS_LANES > 1
+    gs_lender_carry_over(node, gs_lender_swap_weights(node), 0, node->config.model.parameters);
+#endif
     gs_rules_node_t view = seen(node, 0);
     view.messages = node->state->fifo_count;
     view.has_zero_gaps = rules->has_zero_gaps;
@@ -108,6 +111,11 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
     }
 #if GS_LANES > 1
     if (gs_rules_pairs_note(view, message + 1, out)) {
+        return gs_rules_field(view, message, where);
+    }
+    const float *weights = gs_fifo_loan(node, message).weights;
+    if (weights) {
+        memcpy(out, weights, view->parameters * sizeof *out);
         return gs_rules_field(view, message, where);
     }
 #endif

@@ -43,8 +43,9 @@ void gs_native_list_tensors(gs_native_t *native)
     }
 }
 
-void gs_native_add_to_checksums(gs_native_t *native, gs_native_checksum_t *state, uint32_t ready)
+void gs_native_add_to_checksums(gs_native_t *native, uint32_t ready)
 {
+    gs_native_checksum_t *state = &native->checksum;
     gs_lender_t *lender = &native->lender;
     for (; state->tensor < native->tensor_count; ++state->tensor) {
         const gs_native_tensor_t *tensor = &native->tensors[state->tensor];
@@ -59,6 +60,12 @@ void gs_native_add_to_checksums(gs_native_t *native, gs_native_checksum_t *state
         state->of_all = crc_multiply(state->of_all, tensor->shift) ^ state->of_tensor;
         state->of_tensor = 0;
     }
-    lender->weights_crc = state->of_all;
-    lender->has_crcs = true;
+}
+
+void gs_native_finish_crcs(gs_lender_t *lender)
+{
+    gs_native_t *native = lender->node.port.ctx;
+    gs_native_add_to_checksums(native, lender->node.config.model.parameters);
+    lender->weights_crc = native->checksum.of_all;
+    native->checksum = (gs_native_checksum_t){0};
 }

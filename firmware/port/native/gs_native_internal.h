@@ -65,9 +65,7 @@ struct gs_native {
         gs_lender_t lender;
     };
     void *arena;
-    /* If this is not NULL, the node lends its weights instead of a copy. It then writes its mean here, and swaps the two arrays,
-       one of which is in the arena. */
-    float *spare;
+    gs_native_checksum_t checksum; /* of the next report */
     size_t bench_bytes;
     gs_native_group_t *group; /* that of the bench */
     const uint8_t **lent;
@@ -145,8 +143,11 @@ void gs_native_merge_group(gs_native_group_t *group);
 /* Fill `tensors` of a node that has been initialized. */
 void gs_native_list_tensors(gs_native_t *native);
 
-/* Continue the CRCs with the first `ready` weights. Once that is all of them, the node's next report takes the result. */
-void gs_native_add_to_checksums(gs_native_t *native, gs_native_checksum_t *state, uint32_t ready);
+/* Continue the CRCs with the first `ready` weights. */
+void gs_native_add_to_checksums(gs_native_t *native, uint32_t ready);
+
+/* Continue them to the end, hand them to the node's report, and begin anew. */
+void gs_native_finish_crcs(gs_lender_t *lender);
 
 /* Keep a frame of control; `ctx` is the node. */
 void gs_native_on_send(void *ctx, const uint8_t *frame, size_t len);

@@ -20,7 +20,8 @@ _Static_assert(MEAN_STEP * sizeof(float) <= GS_NATIVE_ARENA_SLACK, "the last ste
 /* A distinct message. */
 typedef struct {
     const uint8_t *payload;
-    const float *weights; /* See gs_loan_t. */
+    const float *weights;  /* See gs_loan_t. */
+    const bool *checklist; /* See gs_fifo_checklist. */
     uint32_t len;
     bool has_arrived;      /* This refers to the present stretch. */
     const uint8_t *floats; /* These are that stretch's values, in the payload or in a row. */
@@ -34,7 +35,6 @@ typedef struct {
 typedef struct {
     gs_native_t *native;
     float *w; /* The node's weights before the merge. If they are lent, node->w is already the other array. */
-    gs_native_checksum_t checksum;
     float own;
     float denominator; /* It applies where all terms have arrived. */
     uint32_t first_term;
@@ -52,7 +52,7 @@ static uint32_t find_source(gs_native_group_t *group, const mean_source_t *sourc
     const uint32_t count = MEAN_COUNT(mean_source_t, group->sources);
     for (uint32_t tries = 0, number = guess; tries < count; ++tries, ++number) {
         number = number < count ? number : 0;
-        if (sources[number].payload == source->payload) {
+        if (sources[number].payload == source->payload && sources[number].checklist == source->checklist) {
             return number;
         }
     }
@@ -80,10 +80,13 @@ void gs_native_defer_mean(gs_lender_t *lender, float own)
     gs_node_t *node = &lender->node;
     gs_native_t *native = node->port.ctx;
     gs_native_group_t *group = native->group;
-    mean_t mean = {.native = native, .w = node->w, .own = own, .first_term = MEAN_COUNT(mean_term_t, group->terms)};
+    mean_t mean = {.native = native,
+                   .w = gs_lender_swap_weights(node),
+                   .own = own,
+                   .first_term = MEAN_COUNT(mean_term_t, group->terms)};
     for (uint32_t i = 0, guess = 0; i < node->state->fifo_count; ++i) {
         if (node->fifo_weights[i] > 0.0f) {
-            mean_source_t source = {.weights = gs_fifo_loan(node, i).weights};
+            mean_source_t source = {.weights = gs_fifo_loan(node, i).weights, .checklist = gs_fifo_checklist(node, i)};
             source.payload = gs_fifo_message(node, i, &source.len);
             const mean_term_t term = {find_source(group, &source, guess), node->fifo_weights[i]};
             memcpy(gs_native_extend_or_die(&group->terms, sizeof term), &term, sizeof term);
@@ -93,11 +96,7 @@ void gs_native_defer_mean(gs_lender_t *lender, float own)
     }
     mean.denominator = denominator_of(&mean, MEAN_ITEMS(mean_term_t, group->terms), NULL);
     memcpy(gs_native_extend_or_die(&group->means, sizeof mean), &mean, sizeof mean);
-    if (lender->lends_weights) {
-        node->w = native->spare;
-        native->spare = mean.w;
-        lender->lends_weights = false;
-    }
+    native->checksum = (gs_native_checksum_t){0};
     lender->is_deferred = true;
     ++group->nodes;
     group->messages = mean.terms;
@@ -105,6 +104,7 @@ void gs_native_defer_mean(gs_lender_t *lender, float own)
 
 /* Some coordinates that lie in one slice, if messages have slices. */
 typedef struct {
+    uint32_t fragment;
     size_t header_at; /* The offset of that slice in a message, or 0. */
     size_t values_at;
     uint32_t field; /* The number of the first one's value in the slice. */
@@ -127,7 +127,9 @@ static void open_source(const gs_node_t *node, mean_source_t *source, const mean
 {
     const uint32_t bits = node->config.bits;
     /* A message without slices never seems to be missing, since no coding has the number GS_SLICE_MISSING. */
-    source->has_arrived = source->weights || !gs_slice_is_missing(source->payload, source->len, stretch->header_at);
+    source->has_arrived =
+        source->checklist ? source->checklist[stretch->fragment]
+                          : source->weights || !gs_slice_is_missing(source->payload, source->len, stretch->header_at);
     source->floats = (const uint8_t *)row;
     if (!source->has_arrived) {
         for (uint32_t c = 0; c < MEAN_STRETCH; ++c) {
@@ -215,18 +217,19 @@ static void merge_stretch(gs_native_group_t *group, const mean_stretch_t *stretc
         } else if (outputs[i] != node->w + stretch->first) {
             memcpy(node->w + stretch->first, outputs[i], stretch->count * sizeof(float));
         }
-        gs_native_add_to_checksums(means[i].native, &means[i].checksum, stretch->first + stretch->count);
+        gs_native_add_to_checksums(means[i].native, stretch->first + stretch->count);
     }
 }
 
 /* Whether some message of a group has to be read slice by slice. */
 static bool has_sliced_source(const gs_native_group_t *group, const gs_config_t *config)
 {
-    bool has_payload = false;
+    const mean_source_t *sources = MEAN_ITEMS(mean_source_t, group->sources);
+    bool are_whole = true;
     for (uint32_t i = 0; i < MEAN_COUNT(mean_source_t, group->sources); ++i) {
-        has_payload = has_payload || !MEAN_ITEMS(mean_source_t, group->sources)[i].weights;
+        are_whole = are_whole && sources[i].weights && !sources[i].checklist;
     }
-    return has_payload && gs_config_has_slices(config);
+    return !are_whole && gs_config_has_slices(config);
 }
 
 void gs_native_merge_group(gs_native_group_t *group)
@@ -240,7 +243,8 @@ void gs_native_merge_group(gs_native_group_t *group)
     group->rows.len = 0;
     float *rows = memset(gs_native_extend_or_die(&group->rows, bytes), 0, bytes); /* Steps read beyond a stretch. */
     for (mean_stretch_t stretch = {0}; stretch.first < parameters; stretch.first += stretch.count) {
-        stretch.header_at = (size_t)(stretch.first / band) * gs_slice_room(config);
+        stretch.fragment = stretch.first / band;
+        stretch.header_at = (size_t)stretch.fragment * gs_slice_room(config);
         stretch.values_at = stretch.header_at + header_bytes;
         stretch.field = stretch.first % band;
         stretch.count = gs_min_u32(MEAN_STRETCH, gs_min_u32(band - stretch.field, parameters - stretch.first));

@@ -1,5 +1,6 @@
 /* The messages that a node sends. It encodes them straight into its outbox, from where receivers borrow them. */
 #include "gs_native_internal.h"
+#include "gs_own_rules.h"
 #include "gs_reader.h"
 
 /* The room for a message whose values are lent weights. It holds a header, but node->message must always fit an error. */
@@ -28,13 +29,14 @@ static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
 void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *contents)
 {
     gs_native_t *native = lender->node.port.ctx;
+    lender->lends_weights = false;
     if (lender->node.port.send_message == gs_native_on_send_message) {
         /* The floats are in the cache now, and in one piece, unlike their slices afterwards. */
         const gs_segment_t floats = {.values = (const uint8_t *)contents->floats};
         gs_loan_t loan = {.listed = contents->listed};
         loan.is_small =
             contents->float_count > 0 && gs_reader_is_small(&lender->node.config, &floats, contents->float_count);
-        lender->lends_weights = loan.is_small && native->spare;
+        lender->lends_weights = loan.is_small && lender->spare;
         loan.weights = lender->lends_weights ? contents->floats : NULL;
         make_room(native, loan, contents->list);
     }
@@ -50,7 +52,7 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     uint8_t *last_payload = last && last->first.len == first->len ? outbox->payloads.bytes + last->at : NULL;
     gs_native_sent_t message = {.first = *first};
     const bool may_compare =
-        last_payload && !native->spare; /* A payload that stands for lent weights lacks its values. */
+        last_payload && !native->lender.spare; /* A payload that stands for lent weights lacks its values. */
     if (last_payload == first->payload || (may_compare && !memcmp(last_payload, first->payload, first->len))) {
         message.at = last->at;
         message.is_small = last->is_small;
@@ -99,12 +101,17 @@ void gs_native_put_aside(gs_native_t *native)
     native->put_aside = sent;
 }
 
-/* Whether a node does nothing with whole models but take their mean, which it can write beside its own weights. */
-static bool only_averages(const gs_node_t *node)
+/* Whether a node's weights stay as they are from its first message until its merge, which swaps them with the spare array, and
+   whether that merge can read the weights of others. Only the mean can if slices are missing. */
+static bool can_lend_weights(const gs_node_t *node, bool has_clean_links)
 {
     const gs_config_t *config = &node->config;
-    return config->bits == 32 && node->facts.parts == 1 && !node->port.rules && !config->frugal && !node->reference &&
-           !node->residual && !node->velocity && config->robust == GS_ROBUST_NONE && !config->planned_rounds;
+    const gs_rules_class_t *rules = gs_rules_are_policy(config) ? &node->port.rules->policy : NULL;
+    const bool takes_mean = config->robust == GS_ROBUST_NONE && !(rules && rules->merge);
+    const bool changes_weights = node->velocity || node->facts.verifies || (rules && rules->share_writes_at);
+    return config->bits == 32 && node->facts.parts == 1 && !config->frugal && !config->planned_rounds &&
+           !node->reference && !node->residual && !changes_weights &&
+           (takes_mean || (has_clean_links && config->robust != GS_ROBUST_CLIPPED));
 }
 
 void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, bool has_clean_links, gs_native_mail_t *mail)
@@ -115,9 +122,9 @@ void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, bool has_cl
         node->facts.values < node->config.model.parameters) {
         return;
     }
-    bool lends_weights = GS_LANES > 1 && has_clean_links;
+    bool lends_weights = GS_LANES > 1;
     for (size_t i = 0; i < count; ++i) {
-        lends_weights = lends_weights && only_averages(&nodes[i]->node);
+        lends_weights = lends_weights && can_lend_weights(&nodes[i]->node, has_clean_links);
     }
     const size_t each = gs_native_whole_lines(lends_weights ? node->config.model.parameters * sizeof(float)
                                                             : GS_NATIVE_ALIGNMENT + node->message_bytes);
@@ -126,7 +133,7 @@ void gs_native_prepare_mail(gs_native_t *const *nodes, size_t count, bool has_cl
     for (size_t i = 0; mail->outboxes && i < count; ++i) {
         uint8_t *piece = mail->outboxes + i * each;
         if (lends_weights) {
-            nodes[i]->spare = (float *)(void *)piece;
+            nodes[i]->lender.spare = (float *)(void *)piece;
         } else { /* A round begins by swapping a node's two outboxes. */
             nodes[i]->put_aside.payloads = (gs_native_buffer_t){.bytes = piece, .capacity = each, .is_piece = true};
         }
