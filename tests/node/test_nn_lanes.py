@@ -43,6 +43,26 @@ CASES = {
     "interleaved frozen layers": (
         (2, 2, 1), [conv(4, 1, frozen=True), conv(5, 2, frozen=True), dense(6), dense(4, frozen=True)], 15, FLOAT,
     ),
+    "interleaved halving with a remainder": (
+        (5, 7, 1), [conv(6, 3, padding=SAME), HALVE, conv(9, 1), LOGITS], 16, FLOAT,
+    ),
+    "interleaved halving with padding": (
+        (3, 3, 1), [conv(9, 2, padding=SAME), pool(MAX, (2, 2), (2, 2), SAME), LOGITS], 16, FLOAT,
+    ),
+    "interleaved halving of frozen layers": ((4, 4, 1), [conv(4, 2, frozen=True), HALVE, dense(4), LOGITS], 16, FLOAT),
+    "interleaved halving without a ReLU": ((2, 2, 1), [conv(4, 1, relu=False), HALVE, LOGITS], 16, FLOAT),
+    **{
+        f"interleaved {kind.name} of {kernel} by {stride}": (
+            (4, 4, 1), [conv(4, 1), pool(kind, kernel, stride), LOGITS], 16, FLOAT,
+        )
+        for kind, kernel, stride in [(AVERAGE, (2, 2), (2, 2)), (MAX, (2, 2), (2, 1)), (MAX, (3, 2), (2, 2))]
+    },
+    "interleaved positions of several lists": ((9, 15, 1), [conv(4, 1), keep_one(9, 15), LOGITS], 16, FLOAT),
+    "blank inputs": ((6, 7, 1), [conv(10, 3, padding=SAME), HALVE, LOGITS], 16, FLOAT),
+    "blank inputs and strides": ((7, 6, 2), [conv(4, (2, 3), stride=(2, 1), padding=SAME), LOGITS], 15, FLOAT),
+    "blank inputs without a ReLU": ((2, 3, 1), [conv(4, 2, relu=False), LOGITS], 16, FLOAT),
+    "blank inputs of the widest mask": ((1, 2, 63), [conv(4, 1), LOGITS], 16, FLOAT),
+    "blank inputs beyond a mask": ((1, 2, 65), [conv(4, 1), LOGITS], 16, FLOAT),
     "one sample behind full groups": ((2, 2, 1), [conv(4, 1), HALVE, dense(4, relu=False)], 33, U8),
     "sparse positions of several masks": ((10, 9, 1), [conv(9, 3, padding=SAME), keep_one(5, 4), LOGITS], 3, FLOAT),
     "sparse with padding and strides": (
@@ -100,6 +120,11 @@ def same_or_both_nan(found, expected):
 def samples_of(name, place=None, value=None):
     """Return a case, in which `value` may replace a feature of the batch's last sample or a weight of a layer."""
     samples = Samples(*CASES[name])
+    if name.startswith("blank"):  # Most inputs are 0 in all samples, some in half of them, and some in all but one.
+        kinds = np.arange(samples.x.shape[1]) * 5 % 11
+        samples.x[:, kinds > 3] = -0.0
+        samples.x[::2, kinds == 1] = 0
+        samples.x[np.arange(samples.count) != samples.rows[-1], :: len(kinds) // 2] = 0
     if place == "feature":
         samples.x[samples.rows[-1], -1] = value
     elif place == "everywhere":
@@ -147,8 +172,14 @@ def test_zeros_are_not_skipped_beside_numbers_that_are_not_finite(parts, name, p
 
 
 @pytest.mark.parametrize("value", [np.inf, np.nan])
+@pytest.mark.parametrize("place", ["feature", 0])
+def test_nor_are_blank_inputs_skipped_beside_them(parts, place, value):
+    compare(parts, "blank inputs", place, value)
+
+
+@pytest.mark.parametrize("value", [np.inf, np.nan])
 @pytest.mark.parametrize("place", [0, 1])
-def test_nor_are_they_skipped_in_dense_layers(parts, place, value):
+def test_nor_are_zeros_skipped_in_dense_layers(parts, place, value):
     compare(parts, "dense rows of several chunks", place, value)
 
 

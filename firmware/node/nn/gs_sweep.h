@@ -92,12 +92,13 @@ static bool has_products(const gs_layer_t *layer)
     return layer->kind == GS_KIND_CONV || layer->kind == GS_KIND_DENSE;
 }
 
-/* The floats for the interleaved input and output of any layer. */
+/* The floats for the interleaved input and output of any layer, and its scratch between them. */
 static size_t interleaved_floats(const gs_model_t *model)
 {
     size_t most = 0;
     for (const gs_layer_t *layer = model->layer; layer < model->layer + model->layers; ++layer) {
-        const size_t values = (size_t)gs_layer_inputs(layer) + gs_layer_outputs(layer);
+        const size_t scratch = gs_lanes_count(gs_interleaved_scratch_floats(layer));
+        const size_t values = scratch + gs_layer_inputs(layer) + gs_layer_outputs(layer);
         most = values > most ? values : most;
     }
     return most * GS_LANES;
@@ -144,6 +145,12 @@ static uint32_t interleaved_end(const sweep_t *sweep, uint32_t l)
     return end;
 }
 
+/* Whether the output of layer l is read by more than the next layer. */
+static bool is_read_later(const sweep_t *sweep, uint32_t l)
+{
+    return (!sweep->only_tests && l + 1 >= sweep->pass.model->lowest) || gs_model_is_source(sweep->pass.model, l);
+}
+
 /* Compute layers first to end - 1 with interleaved samples. Only the outputs that are read later are copied back. */
 static void forward_interleaved(sweep_t *sweep, uint32_t first, uint32_t end)
 {
@@ -156,10 +163,14 @@ static void forward_interleaved(sweep_t *sweep, uint32_t first, uint32_t end)
         float *x = low;
         for (uint32_t l = first; l < end; ++l) {
             const gs_layer_t *layer = &model->layer[l];
-            float *z = x == low ? high - (size_t)gs_layer_outputs(layer) * GS_LANES : low;
-            gs_interleaved_forward(layer, parameters_of(pass, layer), x, z);
-            if (l + 1 == end || (!sweep->only_tests && l + 1 >= model->lowest) || gs_model_is_source(model, l)) {
-                gs_turn(z, GS_LANES, gs_layer_outputs(layer), count, input_of(pass, l + 1), sweep->spacing.stride);
+            const bool pools = l + 1 < end && !is_read_later(sweep, l) && gs_interleaved_absorbs(layer, layer + 1);
+            l += pools;
+            const uint32_t outputs = gs_layer_outputs(&model->layer[l]);
+            float *z = x == low ? high - (size_t)outputs * GS_LANES : low;
+            float *between = low + (size_t)(x == low ? gs_layer_inputs(layer) : outputs) * GS_LANES;
+            gs_interleaved_forward(layer, pools ? layer + 1 : NULL, parameters_of(pass, layer), x, z, between);
+            if (l + 1 == end || is_read_later(sweep, l)) {
+                gs_turn(z, GS_LANES, outputs, count, input_of(pass, l + 1), sweep->spacing.stride);
             }
             x = z;
         }

@@ -108,6 +108,16 @@ GS_INLINE gs_lanes_t gs_lanes_all(float value)
     return value - (gs_lanes_t){0}; /* An addition would turn -0 into +0. */
 }
 
+/* a > b ? a : b in each lane. */
+GS_INLINE gs_lanes_t gs_lanes_max(const gs_lanes_t *a, const gs_lanes_t *b)
+{
+#if GS_LANES == 8 && defined(__AVX__)
+    return __builtin_ia32_maxps256(*a, *b);
+#else
+    return (gs_lanes_t)GS_LANES_CHOOSE(*a > *b, (gs_lanes_mask_t)*a, (gs_lanes_mask_t)*b);
+#endif
+}
+
 /* A bit for each lane of a mask. */
 GS_INLINE uint32_t gs_lanes_bits(const gs_lanes_mask_t *mask)
 {
