@@ -27,7 +27,7 @@ from gossamer.native._flags import (
 )
 from gossamer.spec._learners import learner_class
 from gossamer.spec._roles import roles_of
-from gossamer.spec.constants import FLEET_WORDS, Block, Front, Learner, Score, Task
+from gossamer.spec.constants import FLEET_WORDS, Block, Front, LayerKind, Learner, Score, Task
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import Image, parse_image
 from gossamer.spec.nn import Model
@@ -61,12 +61,19 @@ _UNOPTIMIZED: Final = "-O0 -DGS_NO_UNROLLING"
 GROUPS: Final = {
     "node": Group(_VECTORIZED, (NODE,), depends_on_lanes=True),
     "runtime": Group(_LIGHT, (RUNTIME,)),
+    "products": Group(  # The kernels that dense layers share with convolutions.
+        _VECTORIZED,
+        _under(
+            f"{NODE}/nn/simd", "gs_conv_down.c gs_conv_lanes.c gs_conv_product.c gs_dense_sparse.c gs_interleaved.c"
+        ),
+        depends_on_lanes=True,
+        unused_level=_UNOPTIMIZED,
+    ),
     "convolutions": Group(
         _VECTORIZED,
         (
             *_under(f"{NODE}/nn", "gs_conv.c gs_depthwise.c gs_pool.c"),
-            *_under(f"{NODE}/nn/simd", "gs_conv_down.c gs_conv_lanes.c gs_conv_product.c gs_conv_sparse.c"),
-            *_under(f"{NODE}/nn/simd", "gs_dense_sparse.c gs_interleaved.c gs_pool_lanes.c"),
+            *_under(f"{NODE}/nn/simd", "gs_conv_sparse.c gs_depthwise_product.c gs_pool_lanes.c"),
         ),
         depends_on_lanes=True,
         unused_level=_UNOPTIMIZED,
@@ -120,6 +127,7 @@ SINGLE_LEVELS: Final = {
 _UNUSED: Final = "@unused-"  # With a group's name, this is a flag that selects its `unused_level`.
 FOR_PERCEPTRONS: Final = tuple(_UNUSED + name for name, group in GROUPS.items() if group.unused_level)
 
+_CONVOLUTION_KINDS: Final = {LayerKind.CONV, LayerKind.POOL_MAX, LayerKind.POOL_AVERAGE}
 _SHARING_SAMPLES: Final = {kind for kind in Learner if learner_class(kind).shares_samples}
 _RUNTIME: Final = FIRMWARE / RUNTIME
 # These have only short loops. After each use of 512-bit vectors, some processors lower their clock for all programs.
@@ -141,7 +149,8 @@ def tuning_flags(image: bytes) -> tuple[str, ...]:
     # A node that only follows the lowest layers of a perceptron takes the general path too.
     is_general = not model.is_perceptron or any(method.lowest for _, method in roles.entries)
     is_used = {
-        "convolutions": is_general,  # On that path, their kernels also compute dense layers.
+        "convolutions": any(layer.kind in _CONVOLUTION_KINDS for layer in model.layers),
+        "products": is_general,
         "layers": is_general,
         "extensions": model.task is not Task.CLASSIFICATION
         or Block.PRIVACY in parsed.blocks

@@ -39,7 +39,7 @@ needs_shell = pytest.mark.skipif(os.name != "posix", reason="needs a POSIX shell
 EXAMPLES = FIRMWARE.parent / "examples"
 INCLUDES = [f"-I{folder}" for folder in (*FREESTANDING, FIRMWARE / "fleet/include", FIRMWARE / "port/bare")]
 STRICT = ("-std=c11", "-Wall", "-Wextra", "-Wconversion", "-Wpedantic", "-Werror", "-DGS_NO_UNROLLING", *INCLUDES)
-OPTIONAL = {"convolutions", "layers", "extensions", "sensing", "examples"}
+OPTIONAL = {"convolutions", "products", "layers", "extensions", "sensing", "examples"}
 
 
 def image_of(name, *changes):
@@ -164,21 +164,23 @@ def test_a_follower_counts_the_files_of_a_unit(calls):
         ("digits_gist.toml", ("faults.liars=1",), {"extensions"}),
         ("digits_private.toml", (), {"extensions"}),
         ("in_turn.toml", (), {"extensions"}),
-        ("digits_cnn.toml", (), {"convolutions", "layers"}),
-        ("shapes_fomo.toml", (), {"convolutions", "layers", "extensions"}),
+        ("digits_cnn.toml", (), {"convolutions", "products", "layers"}),
+        ("shapes_fomo.toml", (), {"convolutions", "products", "layers", "extensions"}),
     ],
 )
 def test_an_experiment_gets_the_code_optimized_that_it_runs(name, changes, expected):
     assert tuned(image_of(name, *changes)) == expected
 
 
-@pytest.mark.parametrize("layer", ["kind = 'dropout', rate = 0.5", "kind = 'max_pool', size = 2"])
-def test_the_kernels_of_convolutions_also_serve_the_dense_layers_of_the_general_path(layer):
+@pytest.mark.parametrize(
+    ("layer", "more"), [("kind = 'dropout', rate = 0.5", set()), ("kind = 'max_pool', size = 2", {"convolutions"})]
+)
+def test_dense_layers_of_the_general_path_need_only_the_kernels_that_they_share_with_convolutions(layer, more):
     layers = f"[{{{layer}}}, {{kind = 'flatten'}}, {{kind = 'dense', width = 10}}]"
-    assert tuned(image_of("digits_cnn.toml", f"model.layers={layers}")) == {"layers", "convolutions"}
+    assert tuned(image_of("digits_cnn.toml", f"model.layers={layers}")) == {"layers", "products", *more}
 
 
-@pytest.mark.parametrize(("lowest", "expected"), [(0, set()), (1, {"layers", "convolutions"})])
+@pytest.mark.parametrize(("lowest", "expected"), [(0, set()), (1, {"layers", "products"})])
 def test_a_perceptron_with_followed_layers_takes_the_general_path(lowest, expected, monkeypatch):
     monkeypatch.setattr(_units, "roles_of", lambda image: Roles(((range(1), Method(frugal=True, lowest=lowest)),)))
     assert tuned(image_of("digits_gist.toml")) == expected
