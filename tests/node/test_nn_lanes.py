@@ -92,6 +92,12 @@ CASES = {
         )
         for channels in (5, 7, 8, 10, 17)
     },
+    **{
+        f"sparse filters of {lines} lines": (
+            (lines + 1, 3, 1), [conv(2, 1), conv(3, (lines, 2)), keep_one(2, 2)], 2, FLOAT,
+        )
+        for lines in range(1, 14)
+    },
     "dense rows of several chunks": ((1, 1, 2), [dense(144), dense(5), dense(3)], 3, FLOAT),
     "dense outputs of several masks": ((1, 1, 1), [dense(96), dense(67), dense(3)], 2, FLOAT),
     "dense with long rows": ((1, 1, 1), [dense(1024), dense(10), dense(3)], 2, FLOAT),
@@ -99,6 +105,8 @@ CASES = {
     "pools with a remainder": (
         (5, 7, 1), [conv(19, 1), HALVE, conv(3, 1, relu=False), pool(AVERAGE, (2, 2), (2, 2)), LOGITS], 2, FLOAT,
     ),
+    "pools of whole vectors": ((4, 8, 1), [conv(32, 1), HALVE, conv(16, 1, relu=False), HALVE, LOGITS], 2, FLOAT),
+    "pools of whole vectors with a remainder": ((3, 2, 1), [conv(16, 1), HALVE, LOGITS], 2, FLOAT),
     "pools that overlap": (
         (5, 7, 1), [conv(19, 1), pool(MAX, (3, 3), (2, 2)), pool(AVERAGE, (2, 2), (1, 1)), LOGITS], 2, FLOAT,
     ),
@@ -204,7 +212,9 @@ def test_a_batch_normalized_batch_may_exceed_a_mask(parts):
 
 
 @pytest.mark.parametrize("key", [("feature", np.inf), ("feature", np.nan), ("everywhere", -0.0), ("everywhere", 1e-41)])
-@pytest.mark.parametrize("name", ["interleaved strides and pools", "pools with a remainder", "pools that overlap"])
+@pytest.mark.parametrize(
+    "name", ["interleaved strides and pools", "pools with a remainder", "pools of whole vectors", "pools that overlap"]
+)
 def test_special_numbers_pass_through_lanes_and_pools(parts, name, key):
     compare(parts, name, *key)
 

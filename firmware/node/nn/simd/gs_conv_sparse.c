@@ -14,8 +14,8 @@
 #if GS_LANES > 1
 
 #define CHUNK_VECTORS 12u         /* sums that the registers hold */
-#define PIECE_FLOATS 0x8000u      /* of the strips of the samples that are worked on together */
-#define PART_FLOATS_MAX 0x100000u /* of a sample's picture and strips, and of the padded filters */
+#define PIECE_FLOATS 0x8000u      /* of the values of the samples that are worked on together */
+#define PART_FLOATS_MAX 0x100000u /* of a sample's picture, and of the padded filters */
 
 /* --- the kernel ------------------------------------------------------------------------------------------------- */
 
@@ -40,27 +40,29 @@ typedef struct {
     const job_t *jobs;
     size_t job_count;
     float *totals;                 /* NULL, or a sum for each job, to which its factors are added */
-    size_t columns[CHUNK_VECTORS]; /* where in `out` each vector of a row goes */
+    size_t from[CHUNK_VECTORS];    /* where each vector of a row is */
+    size_t columns[CHUNK_VECTORS]; /* and where in `out` it goes */
 } jobs_t;
 
-#define EACH_VECTOR(pairs) \
-    GS_UNROLL for (uint32_t pair = 0; pair < (pairs); ++pair) \
-        GS_UNROLL for (uint32_t v = 2 * pair; v < 2 * pair + 2; ++v)
-
-GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
+GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t vectors)
 {
     const term_t *terms = work->terms;
+    size_t from[CHUNK_VECTORS];
+    EACH_SUM(vectors)
+    {
+        from[v] = work->from[v];
+    }
     for (size_t j = 0; j < work->job_count; ++j) {
         const job_t job = work->jobs[j];
         if (job.mask == 0) {
             continue;
         }
-        const float *rows = work->rows + job.first_row * 2 * pairs * GS_LANES;
+        const float *rows = work->rows + job.first_row * vectors * GS_LANES;
         const float *factors = work->factors + job.factor;
         float *out = work->out + job.out;
         gs_lanes_t total = gs_lanes_all(work->totals ? work->totals[j] : 0.0f); /* a scalar would cost a shuffle */
         gs_lanes_t sum[CHUNK_VECTORS];
-        EACH_VECTOR(pairs)
+        EACH_SUM(vectors)
         {
             sum[v] = gs_lanes_load(out + work->columns[v]);
         }
@@ -68,13 +70,14 @@ GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
             const term_t term = terms[__builtin_ctzll(mask)];
             const gs_lanes_t factor = gs_lanes_all(factors[term.factor]);
             const float *row = rows + term.row;
+            __asm__("" : "+r"(row)); /* Otherwise gcc keeps an address for each vector, and runs out of registers. */
             total = total + factor;
-            EACH_VECTOR(pairs)
+            EACH_SUM(vectors)
             {
-                sum[v] = sum[v] + gs_lanes_load(row + v * GS_LANES) * factor;
+                sum[v] = sum[v] + gs_lanes_load(row + from[v]) * factor;
             }
         }
-        EACH_VECTOR(pairs)
+        EACH_SUM(vectors)
         {
             gs_lanes_put(out + work->columns[v], &sum[v], GS_LANES);
         }
@@ -86,38 +89,31 @@ GS_INLINE void run_jobs_with(const jobs_t *work, const uint32_t pairs)
 
 static void run_jobs(const jobs_t *work, size_t vectors)
 {
-    switch (vectors / 2) {
-    case 1:
-        run_jobs_with(work, 1);
-        break;
-    case 2:
-        run_jobs_with(work, 2);
-        break;
-    case 3:
-        run_jobs_with(work, 3);
-        break;
-    case 4:
-        run_jobs_with(work, 4);
-        break;
-    case 5:
-        run_jobs_with(work, 5);
-        break;
-    default:
-        run_jobs_with(work, 6);
-        break;
+#define WIDTH(vectors) \
+    case vectors: \
+        run_jobs_with(work, vectors); \
+        break
+    switch (vectors) {
+        WIDTH(1);
+        WIDTH(2);
+        WIDTH(3);
+        WIDTH(4);
+        WIDTH(5);
+        WIDTH(6);
+        WIDTH(7);
+        WIDTH(8);
+        WIDTH(9);
+        WIDTH(10);
+        WIDTH(11);
+        WIDTH(12);
     }
+#undef WIDTH
 }
 
-static size_t even(size_t count)
-{
-    return count + count % 2;
-}
-
-/* How many of an even number of vectors the next chunk takes. The last two share evenly, since few sums wait for each
-   other. */
+/* How many vectors the next chunk takes. The last two share evenly, since few sums wait for each other. */
 static size_t next_chunk(size_t left)
 {
-    return left >= 2 * CHUNK_VECTORS ? CHUNK_VECTORS : left > CHUNK_VECTORS ? even(left / 2) : left;
+    return left >= 2 * CHUNK_VECTORS ? CHUNK_VECTORS : left > CHUNK_VECTORS ? left / 2 : left;
 }
 
 /* --- the scratch ------------------------------------------------------------------------------------------------ */
@@ -126,19 +122,15 @@ typedef struct {
     const gs_layer_t *layer;
     size_t line;         /* floats of a line of taps */
     size_t line_vectors; /* that hold them */
-    size_t g_vectors;    /* of a filter's gradient */
-    size_t w_vectors;    /* of a filter whose lines each begin a vector */
-    size_t height;       /* of the padded input */
-    size_t pitch;        /* floats of one of its rows */
-    size_t picture;      /* and of all of them, with one more, which the last of w_vectors may reach */
-    size_t strips;       /* floats of one sample's strips; see cut_strips */
+    size_t vectors;      /* of a filter whose lines each begin a vector */
+    size_t pitch;        /* floats of a row of the padded input */
+    size_t picture;      /* and of all of them, with what the last vector reaches beyond */
     uint32_t piece;      /* samples that are worked on together */
     /* Offsets in the scratch, which begins with the jobs. */
     size_t terms_at;
     size_t g_at;
     size_t w_at;
     size_t pictures_at;
-    size_t strips_at;
     size_t floats; /* 0 if the layer does not suit */
 } sparse_t;
 
@@ -150,30 +142,25 @@ static sparse_t sparse_layout(const gs_layer_t *layer, uint32_t samples)
     sparse_t at = {.layer = layer};
     if (layer->kind != GS_KIND_CONV || layer->option != 1 ||
         height * (width * layer->channels + GS_LANES) > PART_FLOATS_MAX ||
-        height * layer->x.out * line > PART_FLOATS_MAX ||
         (line + GS_LANES) * layer->y.kernel * layer->outputs > PART_FLOATS_MAX) {
         return at;
     }
     at.line = (size_t)line;
     at.line_vectors = gs_lanes_count(at.line);
-    at.g_vectors = even(gs_lanes_count(gs_filter_floats(layer)));
-    at.w_vectors = even(layer->y.kernel * at.line_vectors);
-    at.height = (size_t)height;
+    at.vectors = layer->y.kernel * at.line_vectors;
     at.pitch = gs_lanes_count((size_t)width * layer->channels) * GS_LANES;
-    at.picture = (at.height + 1) * at.pitch + GS_LANES;
-    at.strips = layer->x.out * at.height * at.line;
-    const size_t most = (PIECE_FLOATS + layer->weights / 4) / (at.strips + at.picture + gs_layer_outputs(layer)) + 1;
+    at.picture = (size_t)height * at.pitch + GS_LANES;
+    const size_t most = (PIECE_FLOATS + layer->weights / 4) / (at.picture + gs_layer_outputs(layer)) + 1;
     at.piece = most < samples ? (uint32_t)most : samples;
     const size_t words = (layer->outputs + GS_MASKED_TERMS - 1) / GS_MASKED_TERMS;
     const size_t jobs = at.piece * words * gs_output_positions(layer) + layer->outputs;
     const size_t terms = at.piece * (size_t)gs_output_positions(layer);
     at.terms_at = jobs * sizeof(job_t) / sizeof(float);
     at.g_at = gs_lanes_count(at.terms_at + terms * sizeof(term_t) / sizeof(float)) * GS_LANES;
-    at.w_at =
-        at.g_at + (at.g_vectors * GS_LANES > gs_filter_floats(layer) ? layer->outputs * at.g_vectors * GS_LANES : 0);
-    at.pictures_at = at.w_at + layer->outputs * at.w_vectors * GS_LANES;
-    at.strips_at = at.pictures_at + at.piece * at.picture;
-    at.floats = at.strips_at + at.piece * at.strips + 4 * GS_LANES; /* for the alignment, and what the last row reads */
+    at.w_at = at.g_at + (at.vectors * GS_LANES > gs_filter_floats(layer) ? layer->outputs * at.vectors * GS_LANES : 0);
+    at.pictures_at = at.w_at + layer->outputs * at.vectors * GS_LANES;
+    at.floats =
+        at.pictures_at + at.piece * at.picture + 4 * GS_LANES; /* for the alignment, and what the last row reads */
     return at;
 }
 
@@ -188,35 +175,13 @@ static size_t inside_at(const sparse_t *at)
     return at->layer->y.before * at->pitch + (size_t)at->layer->x.before * at->layer->channels;
 }
 
-/* --- the gradient by W and b ------------------------------------------------------------------------------------ */
-
-/* Copy the input as strips[output column][padded row][line of taps], in which each window is contiguous like a filter.
-   The padding of `picture` is 0. Up to a vector behind the strips is overwritten. */
-static void cut_strips(const sparse_t *at, const float *x, float *picture, float *strips)
+/* Where a vector of a filter lies in a window of the picture. */
+static size_t vector_at(const sparse_t *at, size_t vector)
 {
-    const gs_layer_t *layer = at->layer;
-    const size_t row = (size_t)layer->x.in * layer->channels;
-    const size_t line = at->line;
-    const size_t pitch = at->pitch;
-    const size_t end = at->height * pitch;
-    const size_t columns = layer->x.out;
-    const size_t next = (size_t)layer->x.stride * layer->channels;
-    for (size_t y = 0; y < layer->y.in; ++y) {
-        memcpy(picture + inside_at(at) + y * pitch, x + y * row, row * sizeof *x);
-    }
-    /* The vectors of a line descend, so that whatever the last one writes beyond the line is overwritten later. */
-    for (size_t u = 0; u < columns; ++u, strips += at->height * line, picture += next) {
-        for (size_t i = at->line_vectors * GS_LANES; i > 0;) {
-            i -= GS_LANES;
-            const float *from = picture + i;
-            float *to = strips + i;
-            for (size_t y = 0; y < end; y += pitch, to += line) {
-                const gs_lanes_t lanes = gs_lanes_load_once(from + y);
-                gs_lanes_put(to, &lanes, GS_LANES);
-            }
-        }
-    }
+    return vector / at->line_vectors * at->pitch + vector % at->line_vectors * GS_LANES;
 }
+
+/* --- the gradient by W and b ------------------------------------------------------------------------------------ */
 
 /* Set the mask of each output's job to the terms at which its dz is not 0. */
 static void mask_positions(const float *dz, const term_t *terms, uint32_t count, uint32_t outputs, job_t *jobs)
@@ -241,34 +206,37 @@ static void mask_positions(const float *dz, const term_t *terms, uint32_t count,
 static void list_positions(const sparse_t *at, size_t stride, term_t *terms)
 {
     const gs_layer_t layer = *at->layer;
-    const size_t strip = at->height * at->line;
+    const size_t next = (size_t)layer.x.stride * layer.channels;
     for (size_t s = 0; s < at->piece; ++s) {
         size_t factor = s * stride;
         for (size_t v = 0; v < layer.y.out; ++v) {
-            size_t row = s * at->strips + v * layer.y.stride * at->line;
-            for (size_t u = 0; u < layer.x.out; ++u, row += strip, factor += layer.outputs) {
+            size_t row = s * at->picture + v * layer.y.stride * at->pitch;
+            for (size_t u = 0; u < layer.x.out; ++u, row += next, factor += layer.outputs) {
                 *terms++ = (term_t){row, factor};
             }
         }
     }
 }
 
-/* Add some samples' share to the gradient by W, whose filters have g_vectors each, and to g_bias unless that is NULL. */
+/* Add some samples' share to the gradient by W, whose filters have vectors each, and to g_bias unless that is NULL. */
 static void add_sparse_filters(const sparse_t *at, gs_spacing_t samples, const float *dz, const float *x,
                                float *filters, float *g_bias, float *scratch)
 {
     const gs_layer_t *layer = at->layer;
-    float *strips = scratch + at->strips_at;
+    const size_t row = (size_t)layer->x.in * layer->channels;
+    float *pictures = scratch + at->pictures_at;
     job_t *jobs = (job_t *)(void *)scratch;
     const size_t positions = samples.count * (size_t)gs_output_positions(layer);
-    jobs_t work = {.factors = dz, .jobs = jobs, .job_count = layer->outputs};
-    memset(scratch + at->pictures_at, 0, at->picture * sizeof *scratch);
+    jobs_t work = {.rows = pictures, .factors = dz, .jobs = jobs, .job_count = layer->outputs};
+    memset(pictures, 0, samples.count * at->picture * sizeof *pictures);
     for (size_t s = 0; s < samples.count; ++s) {
-        cut_strips(at, x + s * samples.stride, scratch + at->pictures_at, strips + s * at->strips);
+        float *inside = pictures + s * at->picture + inside_at(at);
+        for (size_t y = 0; y < layer->y.in; ++y) {
+            memcpy(inside + y * at->pitch, x + s * samples.stride + y * row, row * sizeof *x);
+        }
     }
-    memset(strips + samples.count * at->strips, 0, 2 * GS_LANES * sizeof *strips);
     for (size_t o = 0; o < layer->outputs; ++o) {
-        jobs[o] = (job_t){.out = o * at->g_vectors * GS_LANES, .factor = o};
+        jobs[o] = (job_t){.out = o * at->vectors * GS_LANES, .factor = o};
     }
     for (size_t v = 0; v < CHUNK_VECTORS; ++v) {
         work.columns[v] = v * GS_LANES;
@@ -277,10 +245,12 @@ static void add_sparse_filters(const sparse_t *at, gs_spacing_t samples, const f
         const size_t count = positions - done < GS_MASKED_TERMS ? positions - done : GS_MASKED_TERMS;
         work.terms = (const term_t *)(const void *)(scratch + at->terms_at) + done;
         mask_positions(dz, work.terms, (uint32_t)count, layer->outputs, jobs);
-        for (size_t first = 0, vectors; first < at->g_vectors; first += vectors) {
-            vectors = next_chunk(at->g_vectors - first);
+        for (size_t first = 0, vectors; first < at->vectors; first += vectors) {
+            vectors = next_chunk(at->vectors - first);
             work.out = filters + first * GS_LANES;
-            work.rows = strips + first * GS_LANES;
+            for (size_t v = 0; v < vectors; ++v) {
+                work.from[v] = vector_at(at, first + v);
+            }
             work.totals = first == 0 ? g_bias : NULL;
             run_jobs(&work, vectors);
         }
@@ -294,15 +264,14 @@ static void pack_filters(const sparse_t *at, const float *w, float *packed)
 {
     const gs_layer_t *layer = at->layer;
     const size_t size = gs_filter_floats(layer);
-    for (size_t end = at->w_vectors, vectors; end > 0; end -= vectors) {
+    for (size_t end = at->vectors, vectors; end > 0; end -= vectors) {
         vectors = next_chunk(end);
         for (size_t v = 0; v < vectors; ++v) {
             const size_t k_y = (end - vectors + v) / at->line_vectors;
             const size_t i = (end - vectors + v) % at->line_vectors * GS_LANES;
-            const bool is_tap = k_y < layer->y.kernel;
-            const float *from = is_tap ? w + k_y * at->line + i : w;
+            const float *from = w + k_y * at->line + i;
             for (size_t o = 0; o < layer->outputs; ++o) {
-                const gs_lanes_t lanes = gs_lanes_load_some(from + o * size, is_tap ? (uint32_t)(at->line - i) : 0);
+                const gs_lanes_t lanes = gs_lanes_load_some(from + o * size, (uint32_t)(at->line - i));
                 gs_lanes_put(packed + (o * vectors + v) * GS_LANES, &lanes, GS_LANES);
             }
         }
@@ -349,13 +318,14 @@ static void pass_sparse_down(const sparse_t *at, gs_spacing_t samples, const flo
     jobs_t work = {.out = dx, .rows = scratch + at->w_at, .factors = dz, .terms = terms, .jobs = jobs};
     work.job_count = list_windows(at, samples, dz, jobs);
     memset(dx, 0, samples.count * at->picture * sizeof *dx);
-    for (size_t end = at->w_vectors, vectors; end > 0; end -= vectors) {
+    for (size_t end = at->vectors, vectors; end > 0; end -= vectors) {
         vectors = next_chunk(end);
         for (size_t t = 0; t < GS_MASKED_TERMS; ++t) {
             terms[t] = (term_t){t * vectors * GS_LANES, t};
         }
         for (size_t v = 0, own = end - vectors; v < vectors; ++v, ++own) {
-            work.columns[v] = own / at->line_vectors * at->pitch + own % at->line_vectors * GS_LANES;
+            work.columns[v] = vector_at(at, own);
+            work.from[v] = v * GS_LANES;
         }
         run_jobs(&work, vectors);
         work.rows += layer->outputs * vectors * GS_LANES;
@@ -380,8 +350,19 @@ static bool skipping_pays(const sparse_t *at, uint32_t samples, const float *dz)
     for (size_t i = 0; i < count; ++i) {
         nonzero += dz[i] != 0.0f;
     }
-    const uint64_t sparse = 2 * (uint64_t)nonzero * (at->g_vectors + 2) + 2 * layer->weights / GS_LANES / samples;
+    const uint64_t sparse = 2 * (uint64_t)nonzero * (at->vectors + 1) + 2 * layer->weights / GS_LANES / samples;
     return sparse < positions * gs_lanes_count(layer->outputs) * (gs_filter_floats(layer) + 8);
+}
+
+/* Copy filters between two layouts, given the distances of their filters and of their lines. */
+static void copy_lines(const sparse_t *at, float *to, size_t to_filter, size_t to_line, const float *from,
+                       size_t from_filter, size_t from_line)
+{
+    for (size_t o = 0; o < at->layer->outputs; ++o, to += to_filter, from += from_filter) {
+        for (size_t k_y = 0; k_y < at->layer->y.kernel; ++k_y) {
+            memcpy(to + k_y * to_line, from + k_y * from_line, at->line * sizeof *to);
+        }
+    }
 }
 
 bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, const float *w, const float *dz,
@@ -396,12 +377,12 @@ bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, cons
     }
     scratch = gs_lanes_aligned(scratch);
     const size_t size = gs_filter_floats(layer);
-    const size_t padded = at.g_vectors * GS_LANES;
+    const size_t padded = at.vectors * GS_LANES;
+    const size_t padded_line = at.line_vectors * GS_LANES;
     float *filters = g && padded > size ? scratch + at.g_at : g;
-    for (size_t o = 0; filters != g && o < layer->outputs; ++o) {
-        float *filter = filters + o * padded;
-        memset(filter + padded - 2 * GS_LANES, 0, 2 * GS_LANES * sizeof *g);
-        memcpy(filter, g + o * size, size * sizeof *g);
+    if (filters != g) {
+        memset(filters, 0, layer->outputs * padded * sizeof *g);
+        copy_lines(&at, filters, padded, padded_line, g, size, at.line);
     }
     if (g) {
         list_positions(&at, samples.stride, (term_t *)(void *)(scratch + at.terms_at));
@@ -420,8 +401,8 @@ bool gs_conv_sparse_backward(const gs_layer_t *layer, gs_spacing_t samples, cons
             pass_sparse_down(&at, piece, dz + first, below, first, scratch);
         }
     }
-    for (size_t o = 0; filters != g && o < layer->outputs; ++o) {
-        memcpy(g + o * size, filters + o * padded, size * sizeof *g);
+    if (filters != g) {
+        copy_lines(&at, g, size, at.line, filters, padded, padded_line);
     }
     return true;
 }

@@ -10,12 +10,6 @@
 #define TILE_FILTERS 8u /* the most that a tile has */
 #define LISTED 64u      /* positions that go through one tile after the other; even */
 
-#ifdef GS_NO_UNROLLING
-#define UNROLL_TWICE
-#else
-#define UNROLL_TWICE _Pragma("GCC unroll 2")
-#endif
-
 bool gs_interleaved_pays(const gs_layer_t *layer, uint32_t samples)
 {
     const gs_layer_t conv = gs_as_conv(layer);
@@ -124,7 +118,7 @@ GS_INLINE void interleaved_tiles(const taps_t *taps, const position_t *at, const
         } else {
             const size_t gap = taps->x_line - taps->w_line * GS_LANES;
             for (size_t lines = taps->lines, line = 0; lines > 0; --lines, line += taps->w_line) {
-                UNROLL_TWICE for (size_t k = line; k < line + taps->terms; ++k)
+                GS_UNROLL_TWICE for (size_t k = line; k < line + taps->terms; ++k)
                 {
                     add_term(sum, w, k, x, k * GS_LANES, filters, positions);
                 }

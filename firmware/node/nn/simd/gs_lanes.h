@@ -14,6 +14,19 @@
 /* gcc warns of how vectors are handed over. Nobody does: these functions are inlined, and take them by their place. */
 #pragma GCC diagnostic ignored "-Wpsabi"
 
+#ifdef GS_NO_UNROLLING
+#define GS_UNROLL_TWICE
+#else
+#define GS_UNROLL_TWICE _Pragma("GCC unroll 2")
+#endif
+
+/* A loop of v over sums that stay in registers. */
+#if defined(GS_NO_UNROLLING) || defined(__clang__)
+#define EACH_SUM(count) GS_UNROLL for (uint32_t v = 0; v < (count); ++v)
+#else
+#define EACH_SUM(count) _Pragma("GCC unroll 13") for (uint32_t v = 0; v < (count); ++v) /* GS_UNROLL stops at 8. */
+#endif
+
 typedef float gs_lanes_t __attribute__((vector_size(4 * GS_LANES)));
 typedef int32_t gs_lanes_mask_t __attribute__((vector_size(4 * GS_LANES))); /* -1 where a comparison holds, else 0 */
 

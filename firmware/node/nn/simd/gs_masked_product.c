@@ -8,10 +8,8 @@
 #define MODERATE_BITS ((127u + 28u) << 23)
 
 #if defined(GS_NO_UNROLLING) || defined(__clang__)
-#define EACH_SUM(count) GS_UNROLL for (uint32_t v = 0; v < (count); ++v)
 #define UNROLL_A_LITTLE
 #else
-#define EACH_SUM(count) _Pragma("GCC unroll 13") for (uint32_t v = 0; v < (count); ++v) /* GS_UNROLL stops at 8. */
 #define UNROLL_A_LITTLE _Pragma("GCC unroll 4")
 #endif
 

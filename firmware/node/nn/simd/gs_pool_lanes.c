@@ -37,8 +37,10 @@ GS_INLINE gs_lanes_t pool_lanes(const window_t *window, const float *x, bool is_
 {
     gs_lanes_t result = is_max ? gs_lanes_load(x) : (gs_lanes_t){0};
     *places = (gs_lanes_mask_t){0};
-    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
-        for (uint32_t k_x = is_max && k_y == 0; k_x < window->width; ++k_x) {
+    GS_UNROLL_TWICE for (uint32_t k_y = 0; k_y < window->height; ++k_y)
+    {
+        GS_UNROLL_TWICE for (uint32_t k_x = is_max && k_y == 0; k_x < window->width; ++k_x)
+        {
             const size_t place = k_y * window->line + k_x * window->next;
             const gs_lanes_t value = gs_lanes_load(x + place);
             if (is_max) {
@@ -87,8 +89,10 @@ GS_INLINE void spread_window(const window_t *window, const gs_lanes_t *dz, const
     if (is_max) {
         (void)pool_lanes(window, x, true, &places);
     }
-    for (uint32_t k_y = 0; k_y < window->height; ++k_y) {
-        for (uint32_t k_x = 0; k_x < window->width; ++k_x) {
+    GS_UNROLL_TWICE for (uint32_t k_y = 0; k_y < window->height; ++k_y)
+    {
+        GS_UNROLL_TWICE for (uint32_t k_x = 0; k_x < window->width; ++k_x)
+        {
             float *to = dx + k_y * pitch + k_x * window->next;
             const gs_lanes_mask_t is_top = places == (int32_t)(k_y * window->line + k_x * window->next);
             const gs_lanes_t own = is_max ? (gs_lanes_t)(is_top & (gs_lanes_mask_t)share) : share;
@@ -111,6 +115,23 @@ GS_INLINE void spread_tiles(const gs_layer_t *layer, uint32_t v, const float *dz
             const size_t first = from * window.width + c;
             const gs_lanes_t own = gs_lanes_load(dz + from + c);
             spread_window(&window, &own, x + window.first + first, dx + first, pitch, is_max, false);
+        }
+    }
+}
+
+/* The backward pass of the usual POOL_MAX, whose windows of 2 x 2 cover the input, with channels that fill whole vectors.
+   It writes over the input directly. */
+static void pass_to_maxima(const gs_layer_t layer, const float *dz, float *x, bool relu)
+{
+    const window_t window = window_at(&layer, 0, 0, 2);
+    for (uint32_t v = 0; v < layer.y.out; ++v, x += window.line) {
+        for (uint32_t u = 0; u < layer.x.out; ++u, x += window.next) {
+            for (const float *end = x + window.next; x < end; x += GS_LANES, dz += GS_LANES) {
+                gs_lanes_mask_t places;
+                const gs_lanes_t top = pool_lanes(&window, x, true, &places);
+                const gs_lanes_t own = relu ? GS_LANES_GATE(top, gs_lanes_load(dz)) : gs_lanes_load(dz);
+                spread_window(&window, &own, x, x, window.line, true, false);
+            }
         }
     }
 }
@@ -178,7 +199,9 @@ void gs_pool_backward(const gs_layer_t *layer, float *dz, const float *x, const 
         return;
     }
     if (is_side_by_side(&layer->y) && is_side_by_side(&layer->x)) {
-        pass_to_tiles(layer, dz, below, scratch);
+        const bool is_usual = layer->kind == GS_KIND_POOL_MAX && square_side(layer) == 2 && !below->others &&
+                              layer->channels % GS_LANES == 0 && gs_layer_inputs(layer) == 4 * gs_layer_outputs(layer);
+        is_usual ? pass_to_maxima(*layer, dz, below->values, below->relu) : pass_to_tiles(layer, dz, below, scratch);
         return;
     }
     memset(scratch, 0, (gs_layer_inputs(layer) + GS_LANES) * sizeof *scratch);
