@@ -179,3 +179,27 @@ class Mine(Rules):
 def test_rules_that_go_on_after_sending_their_weights(change, tmp_path):
     (tmp_path / "mine.py").write_text(SHARING.format(change=change))
     assert checked_totals(experiment(RING, name="mine.py:Mine"), tmp_path)["merged"] == 3 * 11 * 2
+
+
+HEARING = """
+from gossamer.rules import *
+
+class Mine(Rules):
+    fields = kept(f32, 1.0)
+
+    def share(self):
+        self.pack(self.node + 1.0)
+        self.send_all()
+
+    def heard(self, place, field):
+        self.fields += field
+
+    def own_weight(self, others):
+        return self.fields
+"""
+
+
+def test_rules_hear_the_field_of_lent_weights_whose_first_slice_is_lost(tmp_path):
+    (tmp_path / "mine.py").write_text(HEARING)
+    tables = experiment(RING, link={"loss": 0.5, "mtu_bytes": 400}, name="mine.py:Mine", frames="independent")
+    assert checked_totals(tables, tmp_path)["merged"] > 0
