@@ -134,7 +134,9 @@ class Build:
 BUILDS = {
     "gcc-O0": Build("gcc", ("-O0",)),
     "gcc-O2-one-lane": Build("gcc", ("-O2", "-DGS_LANES=1")),
-    "gcc-O1-sixteen-lanes": Build("gcc", ("-O1", "-DGS_LANES=16", "-DGS_NO_UNROLLING")),  # As with AVX-512.
+    "gcc-O1-sixteen-lanes": Build(
+        "gcc", ("-O1", "-DGS_LANES=16", "-U__SSE2__", "-DGS_NO_UNROLLING")
+    ),  # As with AVX-512.
     "usual": Build(None, FAST),  # The quick tests share its objects with the boards of a fleet.
     "gcc-fast": Build("gcc", (*FAST, *DIGESTS)),
     "clang-O2": Build("clang", ("-O2",)),

@@ -32,11 +32,12 @@ GS_INLINE void finish_row(const gs_masked_product_t *p, float *c, const gs_lanes
 {
     const uint32_t rest = p->columns % GS_LANES;
     const gs_lanes_t last = sum[vectors - 1];
+    unaligned_t *row = (unaligned_t *)c;
     if (p->rate) {
         const float rate = *p->rate;
-        EACH_SUM(vectors - 1) * (unaligned_t *)(c + v * GS_LANES) -= rate * sum[v];
+        EACH_SUM(vectors - 1) row[v] -= rate * sum[v];
     } else {
-        EACH_SUM(vectors - 1) * (unaligned_t *)(c + v * GS_LANES) = sum[v];
+        EACH_SUM(vectors - 1) row[v] = sum[v];
     }
     c += (vectors - 1) * GS_LANES;
     if (rest) {
