@@ -28,6 +28,14 @@ static uint32_t bitmap_words(uint32_t bits)
     return (bits + WORD_BITS - 1) / WORD_BITS;
 }
 
+/* Compilers make one instruction of this where there is one. __builtin_popcount would otherwise call their library. */
+static uint32_t count_ones(uint32_t word)
+{
+    const uint32_t twos = word - (word >> 1 & 0x55555555u);
+    const uint32_t fours = (twos & 0x33333333u) + (twos >> 2 & 0x33333333u);
+    return ((fours + (fours >> 4)) & 0x0f0f0f0fu) * 0x01010101u >> 24;
+}
+
 /* Set the bits of the keys that are at least `least`, and return how many there are. */
 static uint32_t mark_at_least(const float *keys, uint32_t count, uint32_t least, uint32_t *bitmap)
 {
@@ -43,7 +51,7 @@ static uint32_t mark_at_least(const float *keys, uint32_t count, uint32_t least,
             word |= bit[i] & (0u - (gs_bits_of(keys[first + i]) >= least));
         }
         *bitmap++ = word;
-        marked += (uint32_t)__builtin_popcount(word);
+        marked += count_ones(word);
     }
     return marked;
 }
