@@ -78,7 +78,7 @@ GS_INLINE void gs_lanes_put(float *to, const gs_lanes_t *lanes, uint32_t count)
     if (count >= GS_LANES) {
         memcpy(to, lanes, sizeof *lanes);
     } else {
-        gs_lanes_copy(to, (const float *)lanes, count);
+        gs_lanes_copy(to, (const float *)lanes, count % GS_LANES); /* At -O1, gcc warns without the remainder. */
     }
 }
 
