@@ -74,6 +74,7 @@ CASES = {
     "sparse outputs of several masks": ((3, 4, 1), [conv(2, 1), conv(70, 2), keep_one(2, 3), LOGITS], 2, FLOAT),
     "sparse filters of several chunks": ((4, 4, 1), [conv(45, 1), conv(2, 3, padding=SAME), keep_one(4, 4)], 2, FLOAT),
     "sparse filters of whole vectors": ((3, 4, 1), [conv(16, 1), conv(3, 2), keep_one(2, 3)], 3, FLOAT),
+    "sparse pieces with a remainder": ((24, 24, 1), [conv(20, 1), keep_one(24, 24), LOGITS], 4, FLOAT),
     "sparse frozen layer": (
         (4, 4, 1),
         [conv(3, 1), conv(3, 3, padding=SAME, frozen=True), keep_one(4, 4), LOGITS],
