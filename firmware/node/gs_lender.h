@@ -64,6 +64,12 @@ static inline bool gs_node_is_lender(const gs_node_t *node)
     return GS_LANES > 1 && node->port.lent;
 }
 
+/* How many of the samples that are left a node evaluates in one step. A lender has nothing to attend to between steps. */
+static inline uint32_t gs_node_measured_at_once(const gs_node_t *node, uint32_t left)
+{
+    return gs_node_is_lender(node) ? left : gs_min_u32(node->config.batch, left);
+}
+
 static inline gs_lender_t *gs_lender_of(gs_node_t *node)
 {
     return (gs_lender_t *)(void *)node;

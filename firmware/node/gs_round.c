@@ -421,7 +421,7 @@ static void merge(gs_node_t *node)
 static void evaluate_some(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
-    const uint32_t count = gs_nn_measured_at_once(&config->model, config->batch, config->test_count - node->cursor);
+    const uint32_t count = gs_node_measured_at_once(node, config->test_count - node->cursor);
     if (count) {
         const gs_batch_t batch = {&config->test, NULL, node->cursor, count, NULL};
         gs_node_measure(node, &batch, &node->test_loss, node->test_sums);

@@ -1,5 +1,5 @@
 /* Which samples a node holds back from training, and how good its weights are on them. */
-#include "gs_node_internal.h"
+#include "gs_lender.h"
 
 void gs_node_split(gs_node_t *node)
 {
@@ -29,8 +29,7 @@ void gs_node_split(gs_node_t *node)
 
 bool gs_node_validate_some(gs_node_t *node, uint32_t *cursor, float *loss, float sums[GS_SUMS])
 {
-    const gs_config_t *config = &node->config;
-    const uint32_t count = gs_nn_measured_at_once(&config->model, config->batch, node->n_val - *cursor);
+    const uint32_t count = gs_node_measured_at_once(node, node->n_val - *cursor);
     const gs_batch_t batch = {&node->samples, node->lists + *cursor, 0, count, NULL};
     gs_node_measure(node, &batch, loss, sums);
     *cursor += count;

@@ -30,17 +30,10 @@ float gs_nn_gradient(const gs_model_t *model, const float *w, const gs_batch_t *
 void gs_nn_save_statistics(const gs_model_t *model, const float *w, float *scratch);
 void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scratch);
 
-/* Add the losses of a batch, one after the other, to *loss, and the terms of the task's score to the sums. */
+/* Add the losses of a batch, one after the other, to *loss, and the terms of the task's score to the sums. With vectors,
+   the scratch of any batch size serves any number of samples. */
 void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS],
                    float *scratch);
-
-/* How many of `left` samples gs_nn_measure takes in one call, with the scratch for batches of `batch`. With vectors, that
-   scratch serves any number; models other than perceptrons take few enough to keep a call short. */
-static inline uint32_t gs_nn_measured_at_once(const gs_model_t *model, uint32_t batch, uint32_t left)
-{
-    const uint32_t most = GS_LANES == 1 ? batch : gs_model_is_perceptron(model) ? left : 64;
-    return left < most ? left : most;
-}
 
 /* The correct predictions that the sums count; 0 for any other task than classification. */
 static inline uint32_t gs_nn_correct(const gs_model_t *model, const float sums[GS_SUMS])
