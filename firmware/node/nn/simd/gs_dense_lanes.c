@@ -59,6 +59,12 @@ static void clear_padding(float *rows, uint32_t count, uint32_t columns)
 
 /* --- estimates, in products of vectors -------------------------------------------------------------------------- */
 
+/* In so small a layer, looking for zeros takes longer than multiplying by them. */
+static bool is_tiny(const gs_dense_t *dense)
+{
+    return (size_t)dense->x.width * dense->outputs <= 512;
+}
+
 /* The share of nonzeros in a few samples. */
 static float density_of(const gs_dense_rows_t *rows, uint32_t samples)
 {
@@ -103,6 +109,9 @@ static float transposed_gradient_cost(const gs_dense_t *dense, float density)
 
 bool gs_dense_gains_by_transposing(const gs_dense_t *dense, uint32_t batches, uint32_t arrays)
 {
+    if (is_tiny(dense)) {
+        return false;
+    }
     const float density = density_of(&dense->x, dense->samples);
     const float once = transposing_cost(dense->outputs, dense->x.width);
     const float across = across_samples_cost(dense);
@@ -287,7 +296,7 @@ void gs_dense_input_slopes(const gs_dense_t *dense, const gs_dense_rows_t *dz, f
             for (size_t k = 0; k < terms; ++k) {
                 memcpy(panel + k * product.columns, dense->w + (o + k) * inputs + i, columns * sizeof *panel);
             }
-            add_strip(dense, &product, dz, o, gs_are_moderate(panel, terms * product.columns));
+            add_strip(dense, &product, dz, o, !is_tiny(dense) && gs_are_moderate(panel, terms * product.columns));
         }
     }
 }
@@ -340,7 +349,7 @@ static gs_masked_product_t outer_products(const gs_dense_t *dense, const gs_dens
 static void gradient_by_outputs(const gs_dense_t *dense, const gs_dense_rows_t *dz, float *target, const float *rate)
 {
     const uint32_t inputs = dense->x.width;
-    mask_columns(dense, dz, dense->x.is_moderate);
+    mask_columns(dense, dz, dense->x.is_moderate && !is_tiny(dense));
     for (uint32_t i = 0; i < inputs; i += block_of(inputs - i)) {
         for (uint32_t o = 0; o < dense->outputs; o += STRIP) {
             gs_masked_product_t product = outer_products(dense, dz, o, &dense->x, i, rate);
@@ -397,7 +406,7 @@ static bool gradient_gains_by_transposing(const gs_dense_t *dense, const gs_dens
 
 void gs_dense_gradient(const gs_dense_t *dense, const gs_dense_rows_t *dz, const gs_dense_update_t *update)
 {
-    if (dense->transposed || (!update->rate && gradient_gains_by_transposing(dense, dz))) {
+    if (dense->transposed || (!update->rate && !is_tiny(dense) && gradient_gains_by_transposing(dense, dz))) {
         gradient_by_inputs(dense, dz, update);
     } else {
         gradient_by_outputs(dense, dz, update->target, update->rate);

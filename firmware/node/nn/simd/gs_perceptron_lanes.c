@@ -72,14 +72,15 @@ static float *outputs_of(const batch_pass_t *pass, const gs_dense_t *dense)
     return dense->x.at + pass->room * gs_perceptron_row(dense->x.width);
 }
 
-static gs_dense_t later_layer(const batch_pass_t *pass, uint32_t l, float *inputs)
+GS_INLINE gs_dense_t later_layer(const batch_pass_t *pass, uint32_t l, float *inputs)
 {
-    gs_dense_t dense = pass->first;
-    dense.x = (gs_dense_rows_t){inputs, pass->model->layer[l - 1].outputs, false, NULL};
-    dense.outputs = pass->model->layer[l].outputs;
-    dense.w = pass->w + pass->model->layer[l].at;
-    dense.transposed = NULL;
-    return dense;
+    const gs_layer_t *layer = &pass->model->layer[l];
+    return (gs_dense_t){.samples = pass->first.samples,
+                        .x = {inputs, layer[-1].outputs, false, NULL},
+                        .outputs = layer->outputs,
+                        .w = pass->w + layer->at,
+                        .by_output = pass->first.by_output,
+                        .scratch = pass->first.scratch};
 }
 
 static float *inputs_of(const batch_pass_t *pass, uint32_t l)
