@@ -46,6 +46,10 @@ class CoreInference:
         self._is_broken = False
         self._numpy_s = 0.0  # The estimated time of all work that was left to numpy.
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the library out of copies and pickles, which load it again."""
+        return vars(self) | {"_library": None, "_numpy_s": 0.0}
+
     def outputs(self, x: NDArray[Any], weights: F32) -> F32:
         """Return the last layer's outputs, [M, n, C]."""
         self._load(x, weights)

@@ -1,5 +1,7 @@
 """Predictions and callbacks get numpy's bits from the firmware core, and compile it only when that pays."""
 
+import copy
+import pickle
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -161,3 +163,14 @@ def test_a_run_scores_with_its_own_engine(engine, tmp_path):
     with without_numpy() if engine == "native" else forbidden(_core_inference.CoreInference, "outputs", "measure"):
         run = gs.run(experiment, engine=engine, out=tmp_path / "run")
     assert run.info["classes"]["models"] == 2 and "macro_f1" in run.extra
+
+
+def test_a_copy_and_a_pickle_load_the_core_again(job):
+    _core.library_for(job.image)
+    inference, weights = Inference(job), weights_for(job)
+    x = inference.test[0]
+    expected = Inference(job, "numpy").outputs(x, weights)
+    with without_numpy():
+        inference.outputs(x, weights)
+        for other in copy.deepcopy(inference), pickle.loads(pickle.dumps(inference)):
+            assert np.array_equal(other.outputs(x, weights), expected)
