@@ -94,8 +94,15 @@ static void list_parts(const gs_config_t *config, const gs_facts_t *facts, const
         "activations, outgoing", greater(greater(gs_nn_scratch_floats(&config->model, config->batch) * sizeof(float),
                                                  aligned(message_bytes(facts)) + config->mtu),
                                          sorting_bytes(config, facts))};
-    parts[PART_TRANSPOSED] = (gs_arena_part_t){
-        "transposed layer", gs_perceptron_transposed_floats(&config->model, &config->optimizer) * sizeof(float)};
+    parts[PART_TRANSPOSED] = (gs_arena_part_t){"transposed layer", 0};
+#if defined(GS_SIMULATOR) && GS_LANES > 1 /* Only there does a node take all its steps, and all its tests, at once. */
+    if (gs_model_is_perceptron(&config->model)) {
+        const size_t measuring = gs_perceptron_scratch_floats(&config->model, GS_PERCEPTRON_MEASURED) * sizeof(float);
+        parts[PART_ACTIVATIONS].bytes = greater(parts[PART_ACTIVATIONS].bytes, measuring);
+        parts[PART_TRANSPOSED].bytes =
+            gs_perceptron_transposed_floats(&config->model, &config->optimizer) * sizeof(float);
+    }
+#endif
     parts[PART_SHARD] = (gs_arena_part_t){"shard", gs_memory_shard_bytes(config, config->shard_max)};
     parts[PART_LISTS] = (gs_arena_part_t){"sample lists", listed * sizeof(uint16_t) + gs_private_secret_bytes(config)};
     const size_t plan_bytes = config->planned_rounds ? sizeof(gs_plan_t) : 0; /* It follows the FIFO's weights. */

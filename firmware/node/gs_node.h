@@ -126,7 +126,7 @@ typedef struct {
     float *gradient; /* also importance, and denominators; NULL: a lean node does without */
     float *average;  /* NULL: no score average */
     float *scratch;
-    float *transposed; /* room for a perceptron's first layer; NULL for other models, and without vectors */
+    float *transposed; /* room for a perceptron's first layer; only the simulator has it */
     uint8_t *shard;
     uint16_t *lists; /* validation, then training samples; then the deck of the batches */
     uint8_t *policy; /* what the policy works with */

@@ -100,7 +100,7 @@ static void tell_done(gs_node_t *node, uint32_t phase)
 
 /* --- a round (SPEC.md 4.3) -------------------------------------------------------------------------------------- */
 
-/* Whether the model is a perceptron that can use vectors, and nothing but the optimizer needs its gradient. */
+/* Whether the node is a simulated perceptron with vectors, and nothing but the optimizer needs its gradient. */
 static bool descends_directly(const gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
@@ -113,8 +113,7 @@ static bool descends_directly(const gs_node_t *node)
 static bool saves_start_late(const gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
-    return gs_node_is_lender(node) && descends_directly(node) && config->policy != GS_POLICY_GIST &&
-           !gs_rules_exist(config);
+    return descends_directly(node) && config->policy != GS_POLICY_GIST && !gs_rules_exist(config);
 }
 
 gs_err_t gs_round_begin(gs_node_t *node, uint32_t round)
@@ -292,7 +291,7 @@ static void descend_directly(gs_node_t *node)
                                   .next_rows = take_batch,
                                   .ctx = node,
                                   .batch = config->batch,
-                                  .steps = gs_node_is_lender(node) ? node->local_steps - node->cursor : 1,
+                                  .steps = node->local_steps,
                                   .optimizer = &config->optimizer,
                                   .rate = node->state->rate.lr,
                                   .state = node->optimizer,
@@ -302,9 +301,7 @@ static void descend_directly(gs_node_t *node)
     const bool is_surely_finite =
         gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch, node->transposed);
     gs_frugal_guard(node, false);
-    if (node->cursor == node->local_steps) {
-        end_training(node, is_surely_finite);
-    }
+    end_training(node, is_surely_finite);
 }
 #endif
 

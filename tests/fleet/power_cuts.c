@@ -32,10 +32,10 @@ static int is_due(FILE *file, const char *part, const char *name)
     return left == 1;
 }
 
-/* The board has 100 kB of RAM. Blocks of 1 MiB stand for its flash. */
+/* The board has 200 kB of RAM, which includes the scratch for this PC's vectors. Blocks of 1 MiB stand for its flash. */
 void *aligned_alloc(size_t alignment, size_t bytes)
 {
-    return bytes > 100000 && bytes != 0x100000 ? NULL : memalign(alignment, bytes);
+    return bytes > 200000 && bytes != 0x100000 ? NULL : memalign(alignment, bytes);
 }
 
 size_t fwrite(const void *data, size_t size, size_t count, FILE *file)

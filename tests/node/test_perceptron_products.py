@@ -142,7 +142,8 @@ def by_core(parts, data, optimizer):
     scratch = parts.give(np.full(lib.gs_nn_scratch_floats(model, problem.batch), NAN, np.float32), "float")
     rows, loss = parts.give(data.rows, "uint16_t"), ffi.new("float *")
     logits = parts.room(SAMPLES * problem.widths[-1], "float")
-    lib.parts_logits(model, w, samples, SAMPLES, logits, scratch)
+    test_scratch = parts.give(np.full(lib.gs_nn_scratch_floats(model, 32), NAN, np.float32), "float")
+    lib.parts_logits(model, w, samples, SAMPLES, logits, test_scratch)
     batch = ffi.new("gs_batch_t *", {"samples": samples, "rows": rows, "count": problem.batch})
     lib.gs_nn_gradient(model, w, batch, ffi.NULL, 0, g, scratch)
     found = {"logits": parts.take(logits, "f4").reshape(SAMPLES, -1), "gradient": parts.take(g, "f4")}

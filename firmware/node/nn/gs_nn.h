@@ -31,7 +31,7 @@ void gs_nn_save_statistics(const gs_model_t *model, const float *w, float *scrat
 void gs_nn_load_statistics(const gs_model_t *model, float *w, const float *scratch);
 
 /* Add the losses of a batch, one after the other, to *loss, and the terms of the task's score to the sums. With vectors,
-   the scratch of any batch size serves any number of samples. */
+   the scratch for GS_PERCEPTRON_MEASURED samples serves any number of them. */
 void gs_nn_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS],
                    float *scratch);
 

@@ -39,17 +39,19 @@ const float *gs_perceptron_hidden(const gs_model_t *model, const gs_batch_t *bat
 /* Write the gradient g[P] from the one by the logits, which stands in their place (SPEC.md 3.6). */
 void gs_perceptron_backward(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *g, float *scratch);
 
-/* With vectors, many batches go faster if the first layer is transposed once for all of them. This is the room for its
-   weights and their moments. */
+#if GS_LANES > 1
+/* Many batches go faster if the first layer is transposed once for all of them. This is the room for its weights and their
+   moments. */
 static inline size_t gs_perceptron_transposed_floats(const gs_model_t *model, const gs_optimizer_t *optimizer)
 {
-    const size_t weights = model->inputs * gs_perceptron_row(model->layer->outputs);
-    return GS_LANES > 1 && gs_model_is_perceptron(model) ? GS_LANES + (1 + gs_optimizer_moments(optimizer)) * weights
-                                                         : 0;
+    return GS_LANES +
+           (1 + gs_optimizer_moments(optimizer)) * (model->inputs * gs_perceptron_row(model->layer->outputs));
 }
 
-#if GS_LANES > 1
-/* gs_nn_measure for any number of samples, in the scratch of any batch size. `transposed` may be NULL. */
+/* The samples that a test takes at a time. Their sums and a panel of weights stay in the level 1 cache. */
+#define GS_PERCEPTRON_MEASURED 32u
+
+/* gs_nn_measure. The scratch for GS_PERCEPTRON_MEASURED samples serves any number. `transposed` may be NULL. */
 void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
                            float *scratch, float *transposed);
 

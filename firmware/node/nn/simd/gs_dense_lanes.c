@@ -10,16 +10,16 @@
 #define PANEL_FLOATS (STRIP * GS_MASKED_COLUMNS)
 #define TRANSPOSED_INPUTS (PANEL_FLOATS / GS_PANEL_COLUMNS / 2) /* of a panel of samples */
 
-/* The scratch holds a panel, which stays in the level 1 cache, then a row of biases, and then masks. */
-size_t gs_dense_scratch_floats(uint32_t width, uint32_t samples)
+size_t gs_dense_panel_floats(uint32_t width)
 {
-    const size_t masks = (size_t)(width / STRIP + 1) * (samples / STRIP + 1) * STRIP;
-    return PANEL_FLOATS + GS_MASKED_COLUMNS + masks * sizeof(uint64_t) / sizeof(float);
+    const size_t rows = gs_perceptron_row(width);
+    const size_t floats = rows * (rows > GS_PANEL_COLUMNS ? rows : GS_PANEL_COLUMNS);
+    return floats < PANEL_FLOATS ? floats : PANEL_FLOATS;
 }
 
-static uint64_t *masks_in(const gs_dense_t *dense)
+size_t gs_dense_mask_count(uint32_t width, uint32_t samples)
 {
-    return (uint64_t *)(void *)(dense->scratch + PANEL_FLOATS + GS_MASKED_COLUMNS);
+    return (size_t)(width / STRIP + 1) * (samples / STRIP + 1) * STRIP;
 }
 
 static uint32_t at_most(uint32_t count, uint32_t most)
@@ -181,7 +181,7 @@ static void add_strip(const gs_dense_t *dense, gs_masked_product_t *product, con
                       uint32_t first, bool skips)
 {
     const uint32_t terms = at_most(factors->width - first, STRIP);
-    uint64_t *masks = masks_in(dense);
+    uint64_t *masks = dense->masks;
     product->masks = masks;
     product->a = (gs_factors_t){factors->at, factors->table, first, padded(factors->width), 1};
     product->b_term = product->columns;
@@ -205,7 +205,7 @@ static bool has_negative_zero(const float *numbers, uint32_t count)
 static void outputs_by_transposed(gs_dense_t *dense, float *z)
 {
     const float *biases = dense->w + (size_t)dense->outputs * dense->x.width;
-    float *start = dense->scratch + PANEL_FLOATS;
+    float start[GS_MASKED_COLUMNS];
     dense->is_finite = dense->is_finite || !dense->transposed; /* until a block shows otherwise */
     for (uint32_t o = 0, columns; o < dense->outputs; o += columns) {
         columns = block_of(dense->outputs - o);
@@ -217,9 +217,9 @@ static void outputs_by_transposed(gs_dense_t *dense, float *z)
             .start = start, .c = z + o, .c_row = padded(dense->outputs), .columns = padded(columns)};
         for (uint32_t i = 0; i < dense->x.width; i += STRIP) {
             if (!dense->transposed) {
-                transpose_strip(dense, o, columns, i, dense->scratch);
+                transpose_strip(dense, o, columns, i, dense->panel);
             }
-            product.b = dense->transposed ? dense->transposed + transposed_at(dense, o, columns, i) : dense->scratch;
+            product.b = dense->transposed ? dense->transposed + transposed_at(dense, o, columns, i) : dense->panel;
             add_strip(dense, &product, &dense->x, i, may_skip && dense->is_finite);
         }
     }
@@ -241,12 +241,12 @@ static void outputs_across_samples(const gs_dense_t *dense)
         const uint32_t terms = at_most(inputs - i, TRANSPOSED_INPUTS);
         for (uint32_t s = 0; s < dense->samples; s += GS_PANEL_COLUMNS) {
             const uint32_t columns = gs_panel_columns(dense->samples, s);
-            clear_padding(dense->scratch, terms, columns);
+            clear_padding(dense->panel, terms, columns);
             transpose(dense->x.at + (size_t)s * padded(inputs) + i, padded(inputs), columns, padded(terms),
-                      dense->scratch, padded(columns));
+                      dense->panel, padded(columns));
             gs_product_add(&(gs_product_t){.c = dense->by_output + s,
                                            .a = dense->w + i,
-                                           .b = dense->scratch,
+                                           .b = dense->panel,
                                            .a_r = inputs,
                                            .b_k = padded(columns),
                                            .c_r = row,
@@ -286,7 +286,7 @@ void gs_dense_outputs(gs_dense_t *dense, float *z, bool as_logits)
 void gs_dense_input_slopes(const gs_dense_t *dense, const gs_dense_rows_t *dz, float *dx)
 {
     const uint32_t inputs = dense->x.width;
-    float *panel = dense->scratch;
+    float *panel = dense->panel;
     for (uint32_t i = 0, columns; i < inputs; i += columns) {
         columns = block_of(inputs - i);
         gs_masked_product_t product = {.b = panel, .c = dx + i, .c_row = padded(inputs), .columns = padded(columns)};
@@ -307,7 +307,7 @@ void gs_dense_input_slopes(const gs_dense_t *dense, const gs_dense_rows_t *dz, f
 static void mask_columns(const gs_dense_t *dense, const gs_dense_rows_t *factors, bool skips)
 {
     const uint32_t row = padded(factors->width);
-    uint64_t *masks = masks_in(dense);
+    uint64_t *masks = dense->masks;
     for (uint32_t s = 0; s < dense->samples; s += STRIP, masks += row) {
         const gs_factors_t a = {factors->at, factors->table, (size_t)s * row, 1, row};
         gs_write_masks(&a, factors->width, at_most(dense->samples - s, STRIP), skips, masks);
@@ -323,12 +323,12 @@ static void sum_over_samples(const gs_dense_t *dense, const gs_masked_product_t 
         strip.masks = whole->masks + s / STRIP * whole->a.term;
         strip.a.first = whole->a.first + s * whole->a.term;
         strip.b = whole->b + s * whole->b_term;
-        strip.c = is_last ? whole->c : dense->scratch;
+        strip.c = is_last ? whole->c : dense->panel;
         strip.c_row = is_last ? whole->c_row : padded(whole->columns);
         strip.columns = is_last ? whole->columns : padded(whole->columns);
         strip.rate = is_last ? whole->rate : NULL;
         gs_masked_product(&strip);
-        strip.start = dense->scratch;
+        strip.start = dense->panel;
         strip.start_row = padded(whole->columns);
     }
 }
@@ -337,7 +337,7 @@ static void sum_over_samples(const gs_dense_t *dense, const gs_masked_product_t 
 static gs_masked_product_t outer_products(const gs_dense_t *dense, const gs_dense_rows_t *factors, uint32_t row,
                                           const gs_dense_rows_t *rows, uint32_t column, const float *rate)
 {
-    return (gs_masked_product_t){.masks = masks_in(dense) + row,
+    return (gs_masked_product_t){.masks = dense->masks + row,
                                  .a = {factors->at, factors->table, row, 1, padded(factors->width)},
                                  .b = rows->at + column,
                                  .b_term = padded(rows->width),
@@ -369,7 +369,7 @@ static void gradient_by_inputs(const gs_dense_t *dense, const gs_dense_rows_t *d
         for (uint32_t i = 0; i < inputs; i += STRIP) {
             gs_masked_product_t product = outer_products(dense, &dense->x, i, dz, o, update->rate);
             const size_t at = transposed_at(dense, o, columns, i);
-            product.c = update->rate ? dense->transposed + at : dense->scratch;
+            product.c = update->rate ? dense->transposed + at : dense->panel;
             product.c_row = product.columns = padded(columns);
             sum_over_samples(dense, &product);
             if (!dense->transposed) {
@@ -385,7 +385,7 @@ static void gradient_by_inputs(const gs_dense_t *dense, const gs_dense_rows_t *d
 static void gradient_of_biases(const gs_dense_t *dense, const gs_dense_rows_t *dz, float *target, const float *rate)
 {
     const size_t row = padded(dz->width);
-    float *sums = dense->scratch;
+    float *sums = dense->panel;
     for (uint32_t o = 0; o < dz->width; o += GS_LANES) {
         gs_lanes_t sum = {0};
         for (size_t s = 0; s < dense->samples; ++s) {

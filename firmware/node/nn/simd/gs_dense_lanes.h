@@ -28,11 +28,13 @@ typedef struct {
     float *transposed; /* takes the place of W after gs_dense_transpose; otherwise NULL */
     bool is_finite;    /* whether W is known to be finite */
     float *by_output;  /* [gs_perceptron_row(outputs)][gs_perceptron_row(samples)] */
-    float *scratch;    /* gs_dense_scratch_floats */
+    float *panel;      /* This stays in the level 1 cache. */
+    uint64_t *masks;
 } gs_dense_t;
 
-/* `width` is the greatest number of inputs or outputs. */
-size_t gs_dense_scratch_floats(uint32_t width, uint32_t samples);
+/* The sizes of those two. `width` is the greatest number of inputs or outputs. */
+size_t gs_dense_panel_floats(uint32_t width);
+size_t gs_dense_mask_count(uint32_t width, uint32_t samples);
 
 /* Whether a transposed copy of W pays for so many batches like this one. Training changes so many `arrays` of W's shape,
    which are transposed too; a test changes none. */

@@ -6,10 +6,9 @@
 
 #if GS_LANES > 1 /* Otherwise gs_perceptron.c is used, which needs less memory. */
 
-#define MEASURED_AT_ONCE 32u /* Their sums and a panel of weights stay in the level 1 cache. */
-
-/* Where the parts of the scratch begin, in floats. */
+/* Where the parts of the scratch begin, in floats. The panel comes first. */
 typedef struct {
+    size_t masks;
     size_t by_output;
     size_t slopes[2]; /* of a layer's outputs and inputs, in turns */
     size_t values;    /* the inputs of each layer */
@@ -22,7 +21,9 @@ static layout_t layout_for(const gs_model_t *model, uint32_t count)
     const uint32_t most = gs_perceptron_rows(model, 0, 0);
     const size_t samples = gs_perceptron_row(count);
     const size_t outputs = samples * gs_perceptron_row(most);
-    layout_t at = {.by_output = gs_dense_scratch_floats(most > model->inputs ? most : model->inputs, count)};
+    const uint32_t width = most > model->inputs ? most : model->inputs;
+    layout_t at = {.masks = gs_dense_panel_floats(width)};
+    at.by_output = at.masks + gs_dense_mask_count(width, count) * sizeof(uint64_t) / sizeof(float);
     at.slopes[0] = at.by_output + outputs;
     at.slopes[1] = at.slopes[0] + outputs;
     at.table = at.values = at.slopes[1] + outputs;
@@ -35,7 +36,7 @@ static layout_t layout_for(const gs_model_t *model, uint32_t count)
 
 size_t gs_perceptron_scratch_floats(const gs_model_t *model, uint32_t count)
 {
-    const size_t end = layout_for(model, count > MEASURED_AT_ONCE ? count : MEASURED_AT_ONCE).end;
+    const size_t end = layout_for(model, count).end;
     return GS_LANES + end + GS_MASKED_TERMS; /* for alignment, and for masks that read past a row */
 }
 
@@ -57,7 +58,8 @@ static batch_pass_t begin_pass(const gs_model_t *model, const float *w, uint32_t
                               .outputs = model->layer->outputs,
                               .w = w,
                               .by_output = scratch + at.by_output,
-                              .scratch = scratch};
+                              .panel = scratch,
+                              .masks = (uint64_t *)(void *)(scratch + at.masks)};
     return (batch_pass_t){model, w, at, gs_perceptron_row(count), first};
 }
 
@@ -80,7 +82,8 @@ GS_INLINE gs_dense_t later_layer(const batch_pass_t *pass, uint32_t l, float *in
                         .outputs = layer->outputs,
                         .w = pass->w + layer->at,
                         .by_output = pass->first.by_output,
-                        .scratch = pass->first.scratch};
+                        .panel = pass->first.panel,
+                        .masks = pass->first.masks};
 }
 
 static float *inputs_of(const batch_pass_t *pass, uint32_t l)
@@ -137,7 +140,7 @@ static float *pass_forward(batch_pass_t *pass)
         later = later_layer(pass, l, z);
         dense = &later;
     }
-    gs_dense_outputs(dense, dense->scratch + pass->at.slopes[0], true);
+    gs_dense_outputs(dense, dense->panel + pass->at.slopes[0], true);
     return dense->by_output;
 }
 
@@ -146,7 +149,7 @@ static float *pass_forward(batch_pass_t *pass)
 static gs_dense_rows_t pass_backward(batch_pass_t *pass, const gs_samples_t *samples, float *target, const float *rate)
 {
     const gs_model_t *model = pass->model;
-    float *const scratch = pass->first.scratch;
+    float *const scratch = pass->first.panel;
     pass->first.x.is_moderate = has_moderate_samples(pass, samples);
     for (uint32_t l = model->layers - 1;; --l) {
         gs_dense_t dense = l > 0 ? later_layer(pass, l, inputs_of(pass, l)) : pass->first;
@@ -180,7 +183,7 @@ static void prepare_for(batch_pass_t *pass, const gs_batch_t *batch, uint32_t ba
     }
     gs_dense_transpose(first, gs_lanes_aligned(room));
     if (samples->type == GS_FEATURE_U8 && samples->offset == 0.0f && gs_is_finite(samples->scale)) {
-        float *table = first->scratch + pass->at.table;
+        float *table = first->panel + pass->at.table;
         for (int byte = 0; byte < 256; ++byte) {
             table[byte] = (float)byte * samples->scale + samples->offset;
         }
@@ -225,11 +228,11 @@ static gs_outputs_t logits_from(const batch_pass_t *pass, const gs_batch_t *batc
 void gs_perceptron_measure(const gs_model_t *model, const float *w, const gs_batch_t *batch, float *loss, float *sums,
                            float *scratch, float *transposed)
 {
-    batch_pass_t pass = begin_pass(model, w, MEASURED_AT_ONCE, scratch);
-    for (uint32_t first = 0; first < batch->count; first += MEASURED_AT_ONCE) {
-        pass.first.samples = gs_panel_next(batch->count, first, MEASURED_AT_ONCE);
+    batch_pass_t pass = begin_pass(model, w, gs_panel_next(batch->count, 0, GS_PERCEPTRON_MEASURED), scratch);
+    for (uint32_t first = 0; first < batch->count; first += GS_PERCEPTRON_MEASURED) {
+        pass.first.samples = gs_panel_next(batch->count, first, GS_PERCEPTRON_MEASURED);
         if (first == 0 && transposed) {
-            prepare_for(&pass, batch, (batch->count - 1) / MEASURED_AT_ONCE + 1, 0, transposed);
+            prepare_for(&pass, batch, (batch->count - 1) / GS_PERCEPTRON_MEASURED + 1, 0, transposed);
         }
         read_samples(&pass, batch, first, pass.first.samples);
         (void)pass_forward(&pass);
