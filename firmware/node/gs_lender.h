@@ -39,7 +39,7 @@ struct gs_lender {
        one of which is in the arena. */
     float *spare;
     /* Take over the mean of the node's weights and the waiting messages, which are whole models. The port reads the FIFO during
-       the call, and settles the weights as gs_merge_settle does, before the node's next step or frame. */
+       the call, and settles the weights as gs_settle does, before the node's next step or frame. */
     void (*defer_mean)(gs_lender_t *lender, float own);
     bool is_deferred; /* This is set by defer_mean, until the port has settled the weights. */
     /* Compute the CRCs for the next report, unless that was done with the mean. */
@@ -109,9 +109,6 @@ static inline void gs_lender_carry_over(gs_node_t *node, const float *old, uint3
         memcpy(node->w + first, old + first, count * sizeof *old);
     }
 }
-
-/* Move `count` weights from number `first` on to their merged values (SPEC.md 6.12). Only builds with vectors have this. */
-void gs_merge_settle(gs_node_t *node, const float *merged, uint32_t first, uint32_t count);
 
 /* Point the node's temporary parts at a bench, whose contents are arbitrary. */
 static inline void gs_lender_use_bench(gs_lender_t *lender, uint8_t *bench)

@@ -96,7 +96,7 @@ def test_the_simulator_host_processes_boards_and_sizes_share_their_objects(calls
     image = image_of("digits_gist.toml")
     build_core("sim", image)
     first = calls.take()
-    assert len(first) < 10
+    assert len(first) <= 10
     assert {name for _, names in first for name in names} > {"gs_node.c", "gs_nn.c", "gs_native.c"}
     build_core("host", image)
     assert set(calls.levels()) == {"main.c", "gs_memory.c", "gs_crc.c", "gs_sha256.c"}

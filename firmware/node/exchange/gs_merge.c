@@ -5,6 +5,7 @@
 #include "../methods/gs_robust.h"
 #include "../rules/gs_own_rules.h"
 #include "gs_fifo.h"
+#include "gs_settle.h"
 #include "gs_sparse_mean.h"
 
 /* Score a message by what it does to the node's own validation loss (SPEC.md 6.10). */
@@ -86,39 +87,10 @@ static void add_message(gs_node_t *node, gs_reader_t *reader, float weight, floa
     }
 }
 
-/* Move some weights to `merged`, with momentum beyond it (SPEC.md 6.12); where that is not finite, they stay. */
-GS_INLINE void settle_some(gs_node_t *node, const float *merged, uint32_t first, uint32_t parameters)
-{
-    const float momentum = node->config.merge_momentum;
-    float *restrict w = node->w + first;
-    float *restrict v = first && node->velocity ? node->velocity + first : node->velocity;
-    if (!v) {
-        for (uint32_t c = 0; c < parameters; ++c) {
-            w[c] = gs_is_finite(merged[c]) ? merged[c] : w[c];
-        }
-        return;
-    }
-    for (uint32_t c = 0; c < parameters; ++c) {
-        const float target = gs_is_finite(merged[c]) ? merged[c] : w[c];
-        const float velocity = momentum * v[c] + (target - w[c]);
-        const float moved = w[c] + velocity;
-        const bool sound = gs_is_finite(moved);
-        v[c] = sound ? velocity : 0.0f;
-        w[c] = sound ? moved : target;
-    }
-}
-
-#if GS_LANES > 1
-void gs_merge_settle(gs_node_t *node, const float *merged, uint32_t first, uint32_t count)
-{
-    settle_some(node, merged, first, count);
-}
-#endif
-
 /* Move all weights to node->start. */
 static void settle(gs_node_t *node)
 {
-    settle_some(node, node->start, 0, node->config.model.parameters);
+    gs_settle(node, node->start, 0, node->config.model.parameters);
 }
 
 /* Approach the neighbours' copies by what they moved (SPEC.md 6.13). */

@@ -1,6 +1,7 @@
 #include "gs_sparse_mean.h"
 
 #include "gs_fifo.h"
+#include "gs_settle.h"
 
 #if GS_LANES > 1
 
@@ -68,7 +69,7 @@ void gs_sparse_mean(gs_node_t *node, float own)
         for (size_t c = 0; c < count; ++c) {
             means[c] = sums.numerators[first + c] / sums.denominators[first + c];
         }
-        gs_merge_settle(node, means, first, count);
+        gs_settle(node, means, first, count);
     }
 }
 

@@ -2,6 +2,7 @@
    at once. Accepted messages have only finite values, so infinity can stand for those that a message lacks. */
 #include "gs_median_lanes.h"
 
+#include "../exchange/gs_settle.h"
 #include "../exchange/gs_tile.h"
 
 #if GS_LANES > 1
@@ -131,7 +132,7 @@ void gs_median_lanes_merge(gs_node_t *node)
             average_columns(&tile, false, trim, zero, row);
         }
         gs_lender_carry_over(node, w, first, width);
-        gs_merge_settle(node, row, first, width);
+        gs_settle(node, row, first, width);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "gs_fifo.h"
 #include "gs_lanes.h"
 #include "gs_native_internal.h"
+#include "gs_settle.h"
 
 #if GS_LANES > 1
 
@@ -213,7 +214,7 @@ static void merge_stretch(gs_native_group_t *group, const mean_stretch_t *stretc
     for (uint32_t i = 0; i < group->nodes; ++i) {
         gs_node_t *node = &means[i].native->node;
         if (node->velocity) {
-            gs_merge_settle(node, outputs[i], stretch->first, stretch->count);
+            gs_settle(node, outputs[i], stretch->first, stretch->count);
         } else if (outputs[i] != node->w + stretch->first) {
             memcpy(node->w + stretch->first, outputs[i], stretch->count * sizeof(float));
         }
