@@ -116,7 +116,7 @@ GS_INLINE void interleaved_tiles(const taps_t *taps, const position_t *at, const
                 add_term(sum, w, k, x, taps->x_at[k], filters, positions);
             }
         } else {
-            const size_t gap = taps->x_line - taps->w_line * GS_LANES;
+            const ptrdiff_t gap = (ptrdiff_t)taps->x_line - (ptrdiff_t)(taps->w_line * GS_LANES);
             for (size_t lines = taps->lines, line = 0; lines > 0; --lines, line += taps->w_line) {
                 GS_UNROLL_TWICE for (size_t k = line; k < line + taps->terms; ++k)
                 {
