@@ -23,10 +23,8 @@ SIZES = (1, 2, 7, 8, 31, 32, 33, 64, 257, 1000, 2047, 2048, 5003)
 @pytest.fixture(scope="module", params=[8, *(pytest.param(lanes, marks=pytest.mark.long) for lanes in (2, 4, 16))])
 def kernels(request, build_name):
     build = BUILDS[build_name]
-    if "-DGS_LANES=1" in build.flags:
-        pytest.skip("this build has no vectors")
     sources = [FIRMWARE / "node/methods/gs_rank_lanes.c", Path(__file__).with_name("selection.c")]
-    flags = (*build.flags, f"-DGS_LANES={request.param}")
+    flags = (*(flag for flag in build.flags if "GS_LANES" not in flag), f"-DGS_LANES={request.param}")
     return Parts(*shared_library("selection", sources, CDEF, flags, compiler=find_compiler(build.compiler)))
 
 
