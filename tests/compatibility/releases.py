@@ -57,6 +57,7 @@ RELEASED = (
     "52dd2dfe",
     "d44d9a58",
     "c02de134",
+    "ed67bed2",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
