@@ -33,11 +33,12 @@ def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple
 
     With private training, the samples and the study's file exist only during the block. Raises GossamerError.
     """
-    head, cases = tables.get("study"), tables.get("case", [])
+    head, cases, situations = tables.get("study"), tables.get("case", []), tables.get("situation", [])
     if not isinstance(head, Mapping) or "experiment" not in head:
         raise ExperimentError([Problem("", "study.experiment", "is missing", 'give {"study": {"experiment": ...}}')])
-    if not isinstance(cases, list | tuple) or not all(isinstance(case, Mapping) for case in cases):
-        raise ExperimentError([Problem("", "case", "is not a list of mappings", 'give [{"name": "a", "set": ...}]')])
+    for key, given in ("case", cases), ("situation", situations):
+        if not isinstance(given, list | tuple) or not all(isinstance(table, Mapping) for table in given):
+            raise ExperimentError([Problem("", key, "is not a list of mappings", 'give [{"name": "a", "set": ...}]')])
     with shared_folder() as (name, _):
         scratch = Path(name).resolve()
         try:
@@ -57,6 +58,8 @@ def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple
             if "grid" in tables:
                 written["grid"] = writer.options(tables["grid"], base)
             written["case"] = [writer.table(case, draft) for case, draft in zip(cases, drafts, strict=True)]
+            if situations:
+                written["situation"] = [writer.table(situation, base) for situation in situations]
             text = "".join(f"{key} = {as_toml_line(table)}\n" for key, table in plain_options(written).items()).encode()
             # Another process may replace study.toml before this one has read it.
             file = (scratch if writer.is_private else given) / f"study-{_hash({'': text})}.toml"
@@ -99,7 +102,7 @@ def _default_folder(head: Mapping[str, Any], base: _Draft) -> Path:
 
 def _is_private(tables: Mapping[str, Any], drafts: list[_Draft]) -> bool:
     """Tell whether any trial may train privately on samples that were given in Python."""
-    parts = [tables, tables["study"], *tables.get("case", [])]
+    parts = [tables, tables["study"], *tables.get("case", []), *tables.get("situation", [])]
     options = [part[name] for part in parts for name in ("set", "grid") if isinstance(part.get(name), Mapping)]
     keys = {key for own in options for key in own}
     keys |= {f"train.{key}" for draft in drafts for key in draft.files.sections.get("train", {})}
@@ -117,7 +120,7 @@ class _Writer:
     is_private: bool
 
     def table(self, table: Mapping[str, Any], draft: _Draft) -> dict[str, Any]:
-        """Return [study] or a case with paths in the place of its experiment and its classes."""
+        """Return [study], a case or a situation with paths in the place of its experiment and its classes."""
         found = {key: self.options(own, draft) if key in ("set", "grid") else own for key, own in table.items()}
         if isinstance(seeds := table.get("seeds"), range):
             found["seeds"] = list(seeds)

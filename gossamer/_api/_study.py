@@ -65,7 +65,7 @@ class StudyResult:
 
     @property
     def ranking(self) -> dict[str, list[Rank]]:
-        """The cases from best to worst, for each combination of the grid. Without a grid, the only key is ""."""
+        """The cases from best to worst, by the situation's name and the grid's values. With neither, the key is ""."""
         if isinstance(self.ending, FleetEnding):
             return self.ending.ranking
         return {where: ranking(cases) for where, cases in grouped(self.ending.found).items()}
@@ -93,8 +93,8 @@ class StudyResult:
     ) -> Figure:
         """Draw each case's mean score over `x`, with its 95 % interval over seeds, as a matplotlib figure.
 
-        It is as wide as a column of a paper, and needs the extra `figures`. With a grid, `situation` is a key of
-        `ranking`. Raises GossamerError.
+        It is as wide as a column of a paper, and needs the extra `figures`. If there are several, `situation` is a
+        key of `ranking`. Raises GossamerError.
         """
         ending = self._of_experiments()
         return study_figure(ending.study, ending.found, ending.references, situation, x)

@@ -1,7 +1,7 @@
 """Ask which of several experiments does best: read a study, keep what its runs find, and sum it up."""
 
 from gossamer._study._costs import Usage
-from gossamer._study._file import Study, StudyFile, Trial, is_fleet_study, load_study
+from gossamer._study._file import Study, Trial, load_study
 from gossamer._study._latex import latex_table
 from gossamer._study._paper import study_figure, write_study_figures
 from gossamer._study._privacy import has_privacy, weakest_guarantee
@@ -29,6 +29,7 @@ from gossamer._study._report import (
 )
 from gossamer._study._results import Cache, Outcome, TimedOutcome, curves, moments, table, table_rows
 from gossamer._study._summary import figure, summary
+from gossamer._study._tables import StudyFile, is_fleet_study
 from gossamer._study._text import in_line
 from gossamer._study._tuning import chosen_settings, with_best_settings
 from gossamer._util.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank

@@ -1,43 +1,33 @@
-"""Read a study file and turn it into trials: every experiment to run, each checked before the first runs."""
+"""Turn a study file into trials: every experiment to run, each checked before the first runs."""
 
 from __future__ import annotations
 
 import hashlib
 import itertools
-import math
 import re
 import time
-import tomllib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Annotated, Any, Literal
-
-from pydantic import BeforeValidator, Field, ValidationError
+from typing import Any
 
 from gossamer._study._copies import copy_files, draft_inputs, in_mirror, with_copied_code
+from gossamer._study._tables import FLEET_FIGURES, Case, StudyFile, read_study_file
 from gossamer._study._text import in_line
 from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (
     Experiment,
-    NonNegative,
-    Section,
     as_toml,
     as_toml_line,
     drains,
-    explain,
-    explain_unknown,
-    frozen_tables,
     line_of,
     load_experiment,
-    locate,
     names_rules,
 )
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
-from gossamer.experiment._locate import quoting_advice
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
 from gossamer.experiment._unstated import full_names
@@ -46,77 +36,13 @@ from gossamer.timing import STANDARD
 from gossamer.timing._tuned import CYCLE_TABLES
 
 Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
-Name = Annotated[str, Field(min_length=1, max_length=64)]
 
 # data.sha256 says what is in the files.
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 # The hash in the name of a folder with inputs from Python also covers what a case overrides, so it must not count.
 _GIVEN_HASH = re.compile(r"(given[/\\](?:base|case-\d+))-[0-9a-f]{12}")
-FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 _VALIDATED = "data.score_on=validation"
-TRIALS_MAX = 1_000_000
-SEEDS_MAX = 10_000
-_Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]
-
-
-def _seeds(given: Any) -> tuple[int, ...]:
-    """Take how many seeds, or which."""
-    if isinstance(given, int) and not isinstance(given, bool) and 1 <= given <= SEEDS_MAX:
-        return tuple(range(1, given + 1))
-    if isinstance(given, tuple) and given and all(type(seed) is int for seed in given):
-        if len(set(given)) < len(given):
-            raise ValueError("a repeated seed would repeat the same run")
-        return given
-    raise ValueError(f"must be a count from 1 to {SEEDS_MAX:,}, or a list such as [1, 2, 3]")
-
-
-class Head(Section):
-    """The settings that all runs share."""
-
-    name: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")]
-    """Name of the study, used for the default output folder."""
-    experiment: str
-    """The experiment file or fleet file that all runs start from, relative to the study file."""
-    seeds: Annotated[tuple[int, ...], BeforeValidator(_seeds, json_schema_input_type=_Seeds)] = (1, 2, 3, 4, 5)
-    """A number n for the seeds 1 to n, or a list of seeds."""
-    target: NonNegative | None = None
-    """Count the rounds and bytes until the nodes' mean score reaches this value."""
-    set: dict[str, Any] = {}
-    """Experiment options to override in all runs, such as `{ "train.lr" = 0.1 }`."""
-    rank_by: Literal["common_test", "local_test", "accuracy", "found", "false_alarms_per_hour", "rmse"] | None = None
-    """The test samples that score the nodes. The default is `local_test` if every run has that metric. For a fleet,
-    it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
-    references: bool = True
-    """Compare the cases with training on the union of the nodes' samples, and with nodes that share nothing. This
-    takes up to two further runs per situation and seed, and eight short ones that choose their settings. A study of a
-    fleet has no references."""
-
-
-class Case(Section):
-    """One of the configurations that are compared."""
-
-    name: Name
-    """Name of the case in tables and charts."""
-    experiment: str | None = None
-    """An experiment file to use instead of `study.experiment`."""
-    place: Literal["sim", "host", "emu"] = "sim"
-    """Where the nodes run, as with `gossamer run --on`."""
-    set: dict[str, Any] = {}
-    """Experiment options to override in this case. With `policy.name`, the case gets that policy's defaults instead of
-    the experiment file's values, except for the options of the transport, such as `bits`."""
-    grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
-    """Experiment options with a list of candidates each. All combinations are run with `data.score_on = "validation"`,
-    and only the best one in each situation is tested and reported."""
-
-
-class StudyFile(Section):
-    """A study runs every case with every combination of the grid and with every seed."""
-
-    study: Head
-    case: tuple[Case, ...] = ()
-    """The configurations to compare. Without cases, the combinations of the grid are compared."""
-    grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
-    """Experiment options with a list of values each, such as `"link.loss" = [0.0, 0.2]`. All combinations are run."""
+_NAME_COLUMN = "situation"  # No option has this key, since theirs contain a dot.
 
 
 @dataclass(frozen=True)
@@ -124,7 +50,7 @@ class Trial:
     """Name one run of a study."""
 
     case: str
-    situation: Options  # of the grid; what differs between groups of cases that are compared
+    situation: Options  # The columns of tables that tell it from others: its name, if any, and the values of the grid.
     seed: int
     experiment: Experiment
     source: Path
@@ -154,7 +80,17 @@ class Trial:
     @property
     def where(self) -> str:
         """Name the situation for people; empty if there is but one."""
-        return options_line(self.situation)
+        return ", ".join(filter(None, (self.situation_name, self.grid_line)))
+
+    @property
+    def situation_name(self) -> str:
+        """The name of its `[[situation]]`; empty if the study has none."""
+        return str(self.situation.get(_NAME_COLUMN, ""))
+
+    @property
+    def grid_line(self) -> str:
+        """The values that the study's grid gives its situation; empty if there are none."""
+        return options_line({key: value for key, value in self.situation.items() if key != _NAME_COLUMN})
 
     @cached_property
     def digest(self) -> str:
@@ -309,30 +245,6 @@ def _without_radio_kind(trial: Trial, load: Callable[[Path, Sequence[str]], Expe
     return replace(trial, overrides=overrides, experiment=load(trial.source, overrides))
 
 
-def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], int]]:
-    """Return a study file's checked tables, and the line of each key. Raises ExperimentError."""
-    tables, lines = _read(path)
-    if "study" not in tables and tables.keys() & {"experiment", "fleet"}:
-        mend = "`gossamer run` or `fleet try` runs this file; `gossamer live` takes the folder that they write"
-        raise ExperimentError([Problem(str(path), "", "has no [study]", mend)])
-    if isinstance(head := tables.get("study"), dict):
-        head.pop("published_defaults", None)  # Stored studies have this former option, which now always applies.
-    file = _validate(path, tables, lines)
-    problems = _check(path, file, lines)
-    if problems:
-        raise ExperimentError(problems)
-    return file, lines
-
-
-def is_fleet_study(path: Path) -> bool:
-    """Tell whether a study's `experiment` is a fleet file. If either cannot be read, loading the study says why."""
-    try:
-        tables = _read(path.parent / _read(path)[0]["study"]["experiment"])[0]
-    except ExperimentError, KeyError, TypeError:
-        return False
-    return "fleet" in tables and "experiment" not in tables
-
-
 def load_trials[T](
     path: Path, file: StudyFile, seed_key: str, load: Callable[[Path, Sequence[str]], T]
 ) -> list[tuple[Trial, T]]:
@@ -371,88 +283,18 @@ def _once(problems: list[Problem]) -> list[Problem]:
     return list(seen.values())
 
 
-def _read(path: Path) -> tuple[dict[str, Any], dict[tuple[str | int, ...], int]]:
-    try:
-        text = path.read_text("utf-8-sig")
-        return tomllib.loads(text), locate(text.replace("\r\n", "\n"))
-    except OSError as error:
-        raise ExperimentError([Problem(str(path), "", f"cannot be read: {error.strerror}")]) from error
-    except (UnicodeDecodeError, tomllib.TOMLDecodeError, RecursionError) as error:
-        mend = quoting_advice(text, str(error)) if isinstance(error, tomllib.TOMLDecodeError) else None
-        raise ExperimentError([Problem(str(path), "", f"not TOML: {error}", mend)]) from error
-
-
-def _validate(path: Path, tables: dict[str, Any], lines: dict[tuple[str | int, ...], int]) -> StudyFile:
-    try:
-        return StudyFile.model_validate(frozen_tables(tables))
-    except ValidationError as error:
-        problems = []
-        for detail in error.errors(include_url=False):
-            key = tuple(detail["loc"])
-            if detail["type"] == "extra_forbidden":
-                fields = (_PARTS[str(key[0])] if len(key) > 1 else StudyFile).model_fields
-                _, what, mend = explain_unknown(key, list(fields), [], "key")
-            else:
-                key, what, mend = explain(key, detail, None)
-            problems.append(Problem(f"{path}:{line_of(lines, key)}", ".".join(map(str, key)), what, mend))
-        raise ExperimentError(problems) from error
-
-
-def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int]) -> list[Problem]:
-    """Find what each part allows, but not all together."""
-
-    def problem(key: tuple[str | int, ...], what: str, mend: str) -> Problem:
-        return Problem(f"{path}:{line_of(lines, key)}", ".".join(map(str, key)), what, mend)
-
-    found = []
-    names = [case.name for case in file.case]
-    for number, name in enumerate(names):
-        if name in names[:number]:
-            found.append(
-                problem(("case", number, "name"), f"is '{name}', the name of another case", "give each its own name")
-            )
-    grids: list[tuple[tuple[str | int, ...], Mapping[str, Any]]] = [(("grid",), file.grid)]
-    grids += [(("case", number, "grid"), case.grid) for number, case in enumerate(file.case)]
-    for place, grid in grids:
-        for key, values in grid.items():
-            if twice := [value for number, value in enumerate(values) if value in values[:number]]:
-                found.append(problem((*place, key), f"has {as_toml(twice[0])} twice", "name each value once"))
-    given: list[tuple[tuple[str | int, ...], Mapping[str, Any]]] = [(("study", "set"), file.study.set)]
-    given += [(("case", number, "set"), case.set) for number, case in enumerate(file.case)]
-    given += grids
-    for place, options in given:
-        for key in options:
-            if "." not in key:
-                found.append(problem((*place, key), "is not an option", 'write "section.key", in quotes'))
-            elif key in ("experiment.seed", "fleet.seed"):
-                found.append(problem((*place, key), "is given by study.seeds", "leave it out here"))
-    for number, case in enumerate(file.case):
-        for key in case.set.keys() & file.grid.keys():
-            what = "is also set by the grid, which would override it"
-            found.append(problem(("case", number, "set", key), what, "give it in one place"))
-        for key in case.grid.keys() & (case.set.keys() | file.grid.keys()):
-            what = "is also set by the case or by the study's grid"
-            found.append(problem(("case", number, "grid", key), what, "give it in one place"))
-    settings = sum(math.prod(map(len, case.grid.values())) for case in file.case)
-    trials = max(settings, 1) * len(file.study.seeds)
-    for values in file.grid.values():
-        trials *= len(values)
-    if trials > TRIALS_MAX:
-        found.append(problem(("grid",), f"makes {trials:,} runs", f"allowed {TRIALS_MAX:,}"))
-    return found
-
-
 def _drawn(folder: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
     """List the trials; their experiments are still to be loaded."""
     head = file.study
     cases = file.case or (Case(name=head.name),)
-    for point, shown in _points(file.grid):
+    situations = [({_NAME_COLUMN: one.name}, one.set) for one in file.situation] or [({}, {})]
+    for (point, shown), (named, common) in itertools.product(_points(file.grid), situations):
         for case in cases:
-            name, situation = (options_line(shown), {}) if point and not file.case else (case.name, shown)
+            name, situation = (options_line(shown), named) if point and not file.case else (case.name, named | shown)
             for candidate, setting in _points(case.grid):
                 for seed in head.seeds:
                     whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
-                    options = {**whole, **head.set, **case.set, **candidate, **point, seed_key: seed}
+                    options = {**whole, **head.set, **case.set, **candidate, **common, **point, seed_key: seed}
                     overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
                     source = folder / (case.experiment or head.experiment)
                     trial = Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)
@@ -476,5 +318,4 @@ def _shown(values: Sequence[Any]) -> Sequence[Any]:
     return values if any(value in short[:number] for number, value in enumerate(short)) else short
 
 
-_PARTS: dict[str, type[Section]] = {"study": Head, "case": Case}
 _NOT_LOADED: Any = None

@@ -183,7 +183,7 @@ def _study(experiment: Schema, fleet: Schema) -> Schema:
     # Rule files declare options of their own, and a key with two dots reaches into an inline table.
     others = r"^(policy|schedule|\w+\.\w+)\."
     tables = root["properties"]
-    for table in tables["study"], tables["case"]["items"]:
+    for table in tables["study"], tables["case"]["items"], tables["situation"]["items"]:
         table["properties"]["set"]["allOf"] = [{"$ref": "#/definitions/overrides"}]
     tables["grid"]["allOf"] = [{"$ref": "#/definitions/grid"}]
     closed = {"patternProperties": {others: {}}, "additionalProperties": False}

@@ -268,7 +268,7 @@ def test_a_trial_from_python_keeps_the_name_that_it_had_in_0_27():
     assert digest() == name
 
 
-@pytest.mark.parametrize("where", ["experiment", "set", "case", "grid"])
+@pytest.mark.parametrize("where", ["experiment", "set", "case", "grid", "situation"])
 def test_a_private_study_leaves_no_samples_behind(where, monkeypatch):
     modes = []
     before_trials(
@@ -280,6 +280,7 @@ def test_a_private_study_leaves_no_samples_behind(where, monkeypatch):
         "set": {"study": head | {"set": {"train.dp_noise": 1.0}}},
         "case": {"study": head, "case": [{"name": "open"}, {"name": "private", "set": {"train.dp_noise": 1.0}}]},
         "grid": {"study": head, "grid": {"train.dp_noise": [1.0]}},
+        "situation": {"study": head, "situation": [{"name": "private", "set": {"train.dp_noise": 1.0}}]},
     }
     assert not gs.study(tables[where], out="out", show=False).failed
     gs.study(tables[where], out="out", show=False)

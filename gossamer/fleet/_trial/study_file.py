@@ -12,7 +12,8 @@ from typing import Any, Final, Self
 from pydantic import BaseModel
 
 from gossamer import __version__
-from gossamer._study._file import FLEET_FIGURES, Options, StudyFile, load_trials, read_study_file
+from gossamer._study._file import Options, load_trials
+from gossamer._study._tables import FLEET_FIGURES, StudyFile, read_study_file
 from gossamer._util.files import whole_file
 from gossamer._util.formats import check_format
 from gossamer.errors import ExperimentError, Problem, RunError

@@ -296,6 +296,15 @@ def test_a_study_runs_again_after_an_edit_of_the_application_or_a_trace(name: st
     assert digests_after_adding_a_line(Path(name)).isdisjoint(before)
 
 
+def test_a_study_of_a_fleet_has_named_situations() -> None:
+    write_study("levels.toml", '[[situation]]\nname = "short"\nset = { "model.burst_rounds" = 3 }')
+    study = load_fleet_study(Path("study.toml"))
+    outcome = FleetOutcome.read(STORED / "fleet-trial-1.json")
+    ending = FleetEnding(study, [(trial, outcome) for trial in study.trials], (), Path())
+    assert "\n## short\n" in ending.summary() and ending.rows()[0]["situation"] == "short"
+    assert study.trials[0].changed["model"]["burst_rounds"] == 3
+
+
 def test_a_trial_of_a_fleet_is_not_kept_if_a_trace_changes_while_it_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     write_study("levels.toml", "")
     first, second = load_fleet_study(Path("study.toml")).trials
