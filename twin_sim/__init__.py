@@ -52,7 +52,7 @@ def open_place(
     from gossamer.twin_sim._batteries import with_batteries
 
     place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
-    if not job.untranslated:
+    if not (job.untranslated or (job.experiment.faults.has_attack and job.experiment.faults.attack_code)):
         return place
     from gossamer.twin_sim._draft_place import DraftPlace
 

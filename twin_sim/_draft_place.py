@@ -1,4 +1,4 @@
-"""Give a simulation of drafts repeatable random numbers and fresh modules, and resume it by repeating its rounds.
+"""Give drafts and a user's attack repeatable random numbers and fresh modules, and resume them by repeating rounds.
 
 A draft's state can be any Python object, also in global variables, and unpickling it would run code from a run's
 folder. Repeating restores all of it, and the recorded CRCs prove that.
@@ -38,6 +38,7 @@ class DraftPlace:
         programs = job.experiment.policy.program, job.experiment.schedule.program
         copies = [one.code for one in programs if isinstance(one, Draft) and not one.is_live]
         copies += [job.experiment.metrics.code()] if job.experiment.metrics.may_run else []
+        copies += filter(None, [job.experiment.faults.attack_code])
         self._code, self._imports = CodeCopy.joined(copies), ExitStack()
 
     @property
@@ -68,12 +69,12 @@ class DraftPlace:
         self._place.start(0)
         if not committed or self._head.pace == "free" or not is_run(self._folder):
             return 0
-        self._tell("progress", why=f"repeating {counted(committed, 'round')} to restore the state of the Python class")
+        self._tell("progress", why=f"repeating {counted(committed, 'round')} to restore the state of your Python")
         for number, crcs in enumerate(read_run(self._folder).columns["weights_crc"][:committed].tolist()):
             for row in self._place.round(number):
                 if row["present"] and row["weights_crc"] != crcs[row["node"]]:
                     what = f"cannot be resumed, since node {row['node']} ends round {number} with other weights now"
-                    mend = "seed the class's random numbers, keep its files as they were, and start a new run"
+                    mend = "seed your Python's random numbers, keep its files as they were, and start a new run"
                     raise RunError(what, str(self._folder), mend)
         return committed
 

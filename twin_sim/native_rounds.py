@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,6 +18,9 @@ from gossamer.spec.constants import METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics
 from gossamer.twin_sim.native_nodes import NativeNodes
 
+if TYPE_CHECKING:
+    from gossamer.twin_sim._attacks.in_native import NativeAttack
+
 _WORDS = len(METRIC_WORDS)
 _CRC = list(METRIC_WORDS).index("weights_crc")
 _WORD_KINDS = [(name, np.dtype(f"<{kind}4")) for name, kind in METRIC_WORDS.items()]
@@ -28,7 +31,7 @@ _SCORED_KINDS = [_SCORE_KINDS.get(name, (name, kind)) for name, kind in _WORD_KI
 class NativeCoordinator(Coordinator):
     """Be a coordinator whose nodes take frames by function call, and lose none; the frames are those of any other.
 
-    Where a server has a part in the rounds, they are the ordinary ones.
+    Where a server has a part in the rounds, they are the ordinary ones, unless there is an attack.
     """
 
     _is_simulated = True
@@ -38,10 +41,15 @@ class NativeCoordinator(Coordinator):
         self._nodes = nodes
         self._word_kinds = _WORD_KINDS if self._settings.model.objective.has_classes else _SCORED_KINDS
         self._ignorant = set(range(self._settings.nodes))  # who was not told its peers
+        self._attack: NativeAttack | None = None
+        if job.experiment.faults.has_attack:
+            from gossamer.twin_sim._attacks.in_native import NativeAttack
+
+            self._attack = NativeAttack(job, nodes)
 
     def round(self, number: int) -> Sequence[Row]:
         """Run one round; return a row a node. Raises CoreError, which names the node."""
-        if self._server is not None:
+        if self._server is not None and self._attack is None:
             return super().round(number)
         here = self._present(number)
         present = np.nonzero(here)[0]
@@ -103,6 +111,14 @@ class NativeCoordinator(Coordinator):
         self, question: MessageType, number: int, here: NDArray[np.bool_], lost: NDArray[np.int64]
     ) -> None:
         plan, present = self._job.plan, np.nonzero(here)[0]
+        if self._attack is not None:
+            self._attack.forge(number)
+        if self._server is not None:
+            self._dialogue.data += self._nodes.take_frames()
+            self._let_server_answer(number, here, lost)
+            for frame, node, _ in self._through(here, lost):
+                self._nodes.send(node, [frame])
+            self._nodes.receive(0.0)
         self._nodes.turn(plan.first_heard(number))
         if not plan.leaves_frames_alone or len(present) < len(here):
             self._nodes.set_fates(*self._copies(number, *self._nodes.under_way(), here, lost))

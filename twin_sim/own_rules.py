@@ -268,7 +268,7 @@ class OwnRules(Policy):
             place[depth, who] = columns[depth] + np.arange(len(who))
         src, dst, at = np.array(sent, np.int64).reshape(-1, 3).T
         messages = Messages(src, dst, np.zeros(len(src), np.int64))
-        column, parts = place[at, src] if len(src) else src, _join([parts for _, parts in layers], len(state.w))
+        column, parts = place[at, src] if len(src) else src, join_parts([parts for _, parts in layers], len(state.w))
         if self._plans is not None and self._plans.broadcasts:
             numbers = np.array([packed[number][depth].part for number, _, depth in sent], np.int64)
             messages, rows = broadcast(messages, contents_of(parts, column, numbers), self._plan.peers(state.number))
@@ -304,6 +304,11 @@ class OwnRules(Policy):
     def _rules(self) -> Any:
         assert self._settings.rules is not None
         return self._settings.rules
+
+    def add_forgeries(self, sent: Sent, replaced: I64) -> None:
+        """Note that an attack has added columns to what was last sent, which stand for the columns `replaced`."""
+        first = len(self._have_zero_gaps) - len(sent.parts.weight)
+        self._have_zero_gaps += [self._have_zero_gaps[first + column] for column in replaced]
 
     # --- merging ---------------------------------------------------------------------------------------------------
 
@@ -401,7 +406,7 @@ def _beside(arrays: list[Any]) -> Any:
     return None if arrays[0] is None else np.concatenate(arrays, axis=-1)
 
 
-def _join(parts: list[Parts], parameters: int) -> Parts:
+def join_parts(parts: list[Parts], parameters: int) -> Parts:
     """Put the columns of several offers side by side."""
     if not parts:
         none = np.zeros((1, 0))

@@ -299,6 +299,18 @@ static bool has_sound_epochs(const gs_config_t *config)
     return !epochs || (bytes == 4 && gs_load_u32(epochs) >= 1 && gs_load_u32(epochs) <= 65535);
 }
 
+/* Whether the block LIARS, if there is one, lists as many nodes as lie, in ascending order. */
+static bool has_sound_liars(const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *listed = gs_config_block(config, GS_BLOCK_LIARS, &bytes);
+    bool sound = !listed || bytes / 4 == config->liars;
+    for (size_t at = 0; sound && at < bytes; at += 4) {
+        sound = gs_load_u32(listed + at) < (at + 4 < bytes ? gs_load_u32(listed + at + 4) : config->nodes);
+    }
+    return sound;
+}
+
 static bool read_bursts(gs_config_t *config)
 {
     size_t bytes;
@@ -348,8 +360,8 @@ static gs_err_t read_blocks(gs_config_t *config, const uint8_t *image, size_t le
     size_t convex_bytes;
     config->convex = gs_config_block(config, GS_BLOCK_CONVEX, &convex_bytes) != NULL;
     const bool is_sound = read_task(config) && read_starts(config) && gs_roles_are_valid(config) &&
-                          has_sound_epochs(config) && read_bursts(config) && read_frames(config) &&
-                          gs_burst_plan_read(config);
+                          has_sound_epochs(config) && has_sound_liars(config) && read_bursts(config) &&
+                          read_frames(config) && gs_burst_plan_read(config);
     return is_sound ? GS_OK : GS_ERR_IMAGE_BLOCK;
 }
 

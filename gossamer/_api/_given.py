@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import islice
@@ -37,6 +37,7 @@ from gossamer.experiment import (
     names_rules,
 )
 from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
+from gossamer.experiment._own_rules import CODE_KEYS
 from gossamer.experiment._public_rows import has_default_fraction
 from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
 from gossamer.models._axes import axes_contradict
@@ -65,7 +66,6 @@ _PATHS: Final = (
     ("topology", "path"),
     ("time", "measured"),
 )
-_PYTHON: Final = {**TAGS, "metrics": "callback"}  # the key that may name a Python file, by section
 _ARRAYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
 
 
@@ -125,7 +125,7 @@ def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator
         loaded = load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
         folder = folder_of(asked)
         if files.file is None and options:  # The file must be the experiment that runs.
-            named = {key: _rules_name(value) if isinstance(value, type) else value for key, value in options.items()}
+            named = {key: code_name(value) if callable(value) else value for key, value in options.items()}
             files.sections = with_overrides(path, overrides(named))
             files.write(made)
             # The new file no longer shows which of its options were meant for another policy.
@@ -159,7 +159,7 @@ def from_here(files: Files, options: Options) -> Options:
     if files.file is not None or not options:
         return options
     paths = {".".join(key) for key in _PATHS}
-    code = {".".join(key) for key in _PYTHON.items()}
+    code = {".".join(key) for key in CODE_KEYS.items()}
     outside = {
         key
         for key in code
@@ -169,7 +169,7 @@ def from_here(files: Files, options: Options) -> Options:
 
 
 def _rule_files(files: Files) -> dict[str, str]:
-    values = {f"{name}.{key}": files.sections.get(name, {}).get(key) for name, key in _PYTHON.items()}
+    values = {f"{name}.{key}": files.sections.get(name, {}).get(key) for name, key in CODE_KEYS.items()}
     return {key: str(value) for key, value in values.items() if names_rules(value)}
 
 
@@ -227,14 +227,29 @@ def overrides(options: Options, folder: Path = Path()) -> tuple[str, ...]:
     """Return options by dotted key as the command line takes them; classes of rules stand in files of a folder."""
     own = folder.resolve()
     values = {
-        key: f"{own}/{_rules_name(value)}" if isinstance(value, type) else _plain(value)
-        for key, value in (options or {}).items()
+        key: f"{own}/{code_name(value)}" if callable(value) else _plain(value) for key, value in (options or {}).items()
     }
     return tuple(f"{key}={as_toml_line(value)}" for key, value in values.items())
 
 
-def _rules_name(cls: type) -> str:
-    return f"{cls.__name__}.py:{cls.__name__}"
+def code_name(code: Callable[..., Any]) -> str:
+    """Name the file that a class or an attack is written to, and its member."""
+    if isinstance(code, type):
+        return f"{code.__name__}.py:{code.__name__}"
+    name = getattr(code, "__name__", "")
+    return f"faults_attack.py:{name if name.isidentifier() else 'attack'}"
+
+
+def _file_of(code: Callable[..., Any], key: str) -> dict[str, bytes]:
+    """Return the file of the class or attack that an option is set to. Raises GossamerError."""
+    from gossamer.rules._drafts.as_file import function_as_file
+
+    if isinstance(code, type):
+        return _rules(code, key.partition(".")[0])
+    if key != "faults.attack":
+        raise ExperimentError([Problem("", key, "is a function", "only faults.attack takes one")])
+    file, _, name = code_name(code).partition(":")
+    return {file: function_as_file(code, name).encode()}
 
 
 def _rules(cls: type, section: str) -> dict[str, bytes]:
@@ -259,8 +274,8 @@ def as_files(experiment: Given, options: Options = None) -> Files:
     """
     files = _as_files(experiment)
     for key, value in (options or {}).items():
-        if isinstance(value, type):
-            files.others |= _rules(value, key.partition(".")[0])
+        if callable(value):
+            files.others |= _file_of(value, key)
     return files
 
 
@@ -323,18 +338,16 @@ def _as_files(experiment: Given) -> Files:
     for name, key in _PATHS:
         if key in (section := files.sections.get(name, {})):
             section[key] = _absolute(section[key], files.others)
-    for name, key in TAGS.items():
-        value = files.sections.get(name, {}).get(key)
-        if isinstance(value, type):
-            files.others |= _rules(value, name)
-            files.sections[name][key] = _rules_name(value)
-        elif isinstance(value, str) and names_rules(value):
-            files.sections[name][key] = str(Path(value).resolve())
-    if callable(callback := files.sections.get("metrics", {}).get("callback")):
+    if callable(files.sections.get("metrics", {}).get("callback")):
         mend = 'pass it as gs.run(..., callback=function), or name its file here: "FILE.py:FUNCTION"'
         raise ExperimentError([Problem("", "metrics.callback", "is a function", mend)])
-    if names_rules(callback):
-        files.sections["metrics"]["callback"] = str(Path(str(callback)).resolve())
+    for name, key in CODE_KEYS.items():
+        value = files.sections.get(name, {}).get(key)
+        if callable(value):
+            files.others |= _file_of(value, f"{name}.{key}")
+            files.sections[name][key] = code_name(value)
+        elif names_rules(value):
+            files.sections[name][key] = str(Path(str(value)).resolve())
     files.sections = {name: plain_options(part) for name, part in files.sections.items()}
     return files
 

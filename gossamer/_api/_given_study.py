@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._api._given import Files, as_files, from_here, plain_options
+from gossamer._api._given import Files, as_files, code_name, from_here, plain_options
 from gossamer._api._private_arrays import ARRAYS_FILE
 from gossamer._api._stored_arrays import as_stored
 from gossamer._study._outputs import check_outputs
@@ -149,10 +149,10 @@ class _Writer:
     def _value(self, key: str, value: Any, files: Files) -> Any:
         if isinstance(value, list | tuple | range):
             return [self._value(key, item, files) for item in value]
-        if not isinstance(value, type):
+        if not callable(value):
             return (from_here(files, {key: value}) or {})[key]
         ((name, content),) = as_files(Path(), {key: value}).others.items()
         # Two classes may have the same name, as those that a function makes.
         folder = self.folder / "rules" / hashlib.sha256(content).hexdigest()[:8]
         write_changed(folder, {name: content})
-        return f"{folder / name}:{value.__name__}"
+        return f"{folder}/{code_name(value)}"

@@ -46,15 +46,21 @@ def with_copied_code(experiment: Experiment, copies: dict[Path, CodeCopy]) -> Ex
             except OSError as error:
                 raise RunError(f"cannot be read: {error.strerror}", str(error.filename or file)) from error
         sections[name] = getattr(experiment, name).with_copy(copies[file])
+    if (code := experiment.faults.attack_code) is not None:
+        file = split(str(experiment.faults.attack))[0]
+        sections["faults"] = experiment.faults.with_copy(_with_opened(code, file))
     return experiment.model_copy(update=sections)
 
 
 def _after_running(file: Path) -> CodeCopy:
     """Run and copy a file, and note what it reads in its own folder or the current one. Raises OSError."""
+    _try_running(file)
+    return _with_opened(CodeCopy.of(file), file)
+
+
+def _with_opened(copy: CodeCopy, file: Path) -> CodeCopy:
     from gossamer.rules._reading.imported import noting_files
 
-    _try_running(file)
-    copy = CodeCopy.of(file)
     # Libraries are imported by now, so only the user's code opens files, whatever this process did before.
     with copy.imported(anew=True), noting_files() as names:
         _try_running(file)
@@ -67,9 +73,13 @@ def _try_running(file: Path) -> None:
 
 
 def _draft_copies(experiment: Experiment) -> dict[Path, CodeCopy]:
-    """Return the copies of drafts that an experiment carries, by their files."""
+    """Return the copies of drafts and of an attack that an experiment carries, by their files."""
     sections = [(one, tag) for name, tag in TAGS.items() if isinstance(one := getattr(experiment, name), OwnRules)]
-    return {split(getattr(one, tag))[0]: copy for one, tag in sections if (copy := one.code_copy) and copy.is_draft}
+    found = {split(getattr(one, tag))[0]: copy for one, tag in sections if (copy := one.code_copy) and copy.is_draft}
+    faults = experiment.faults
+    if faults.has_attack and faults.attack_code is not None:
+        found[split(str(faults.attack))[0]] = faults.attack_code
+    return found
 
 
 def draft_inputs(experiment: Experiment) -> bytes:

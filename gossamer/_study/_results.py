@@ -134,7 +134,7 @@ class Outcome:
         if took_part.shape != self.tested.shape[1:]:
             return False
         # The tests of liars are not kept, and a file does not say which nodes lie.
-        liars = min(experiment.faults.liars, int((took_part & ~self.tested.any(axis=0)).sum()))
+        liars = min(experiment.faults.liar_count, int((took_part & ~self.tested.any(axis=0)).sum()))
         return len(untested_nodes(self.weights_crc, self.tested, took_part)) > liars
 
     def fits(self, experiment: Experiment) -> bool:

@@ -13,7 +13,6 @@ from gossamer.errors import GossamerError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._setup import Setup
 from gossamer.spec import topology
-from gossamer.spec.robust import draw_liars
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
@@ -204,12 +203,12 @@ def _honest_majority(e: Setup) -> Breach:
 
 def _liars_heard(e: Setup) -> set[tuple[int, int]]:
     """Return, for the honest nodes, how many of their senders lie and how many senders they have."""
-    head, count, plan = e.experiment, e.faults.liars, e.plan()
+    head, count, plan = e.experiment, e.faults.liar_count, e.plan()
     if not 0 < count < head.nodes:
         return set()
     if e.topology.kind == "full" or e.policy.name == "epidemic" or getattr(e.policy, "everybody", False):
         return {(count, head.nodes - 1)}
-    lies = draw_liars(head.seed, head.nodes, count).tolist()
+    lies = e.liar_mask.tolist()
     return {
         (sum(lies[sender] for sender in senders), len(senders))
         for graph in range(min(plan.graphs, _GRAPHS_MAX))

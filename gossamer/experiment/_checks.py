@@ -225,13 +225,26 @@ def _robust(policy: PolicySection) -> Iterator[Finding]:
 
 
 def _liars(faults: FaultsSection, experiment: ExperimentSection) -> Iterator[Finding]:
-    for key in sorted(set(faults.unused()) & faults.model_fields_set):
+    nodes, given = experiment.nodes, faults.model_fields_set
+    if faults.attack is None:
+        for key in sorted(given & {"attack_options", "attack_hash"}):
+            yield ("faults", key), "has no effect without an attack", "set faults.attack, or remove it"
+    elif "lie" in given and faults.lie != "none":
+        if faults.attack != "none":
+            yield ("faults", "lie"), "would falsify the messages before faults.attack does", "remove one of them"
+    else:
+        faults = faults.model_copy(update={"lie": "none"})
+    # A study may vary the number of liars from 0 on, with one attack.
+    for key in sorted(set(faults.unused()) & given - {"attack_options", "attack_hash"}):
         if faults.liars:
             yield ("faults", key), 'has no effect with lie = "none"', "remove it"
-        else:
+        elif key != "attack" or "liars" not in given:
             yield ("faults", key), "has no effect without liars", "set faults.liars above 0, or remove it"
-    if faults.liars > experiment.nodes:
-        yield ("faults", "liars"), f"is {faults.liars}", f"allowed 0 .. {experiment.nodes}, the number of nodes"
+    if isinstance(faults.liars, tuple):
+        if beyond := [node for node in faults.liars if node >= nodes]:
+            yield ("faults", "liars"), f"names node {beyond[0]}", f"the nodes are 0 .. {nodes - 1}"
+    elif faults.liars > nodes:
+        yield ("faults", "liars"), f"is {faults.liars}", f"allowed 0 .. {nodes}, the number of nodes"
 
 
 def _topology(topology: TopologySection, experiment: ExperimentSection) -> Iterator[Finding]:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from gossamer.rules.program import Role
 
 TAGS: Final[dict[str, str]] = {"policy": "name", "schedule": "policy"}  # the key that names the class, by section
+CODE_KEYS: Final = {**TAGS, "metrics": "callback", "faults": "attack"}  # The keys that may name a Python file.
 WORKED_OUT: Final = ("hash", "everybody", "asks")  # what a class says itself, written out
 # The common options for which a class may have its own defaults, with their values.
 _CLASS_DEFAULTS: Final[Mapping[str, tuple[int | str, ...]]] = {
@@ -143,23 +144,25 @@ def complete_copy(section: Section, file: Path) -> bytes:
 
 
 def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Section]:
-    """Copy the files of classes into a folder; return the sections that name them there."""
+    """Copy the files of classes and of an attack into a folder; return the sections that name them there."""
     kept: dict[str, Section] = {}
     taken: dict[str, bytes] = {}
-    for name, tag in TAGS.items():
-        section = sections[name]
-        if not isinstance(section, OwnRules):
+    for name, section in sections.items():
+        tag = CODE_KEYS[name]
+        if not names_rules(source := getattr(section, tag)) or tag in section.unused():
             continue
         from gossamer.rules._drafts.program import draft_hash
 
-        file, class_name = split(getattr(section, tag))
-        content, own_name = complete_copy(section, section.folder / file), file.name
+        file, member = split(source)
+        is_class = isinstance(section, OwnRules)
+        file = section.folder / file if isinstance(section, OwnRules) else file
+        content, own_name = complete_copy(section, file), file.name
         if taken.setdefault(own_name, content) != content:
             own_name = f"{name}_{own_name}"
         (folder / own_name).write_bytes(content)
-        if section.hash == f"{draft_hash(section.folder / file, class_name, decode_source(content)):08x}":
-            _keep_siblings(section.folder / file, content, folder)
-        kept[name] = section.model_copy(update={tag: f"{own_name}:{class_name}"})
+        if not is_class or getattr(section, "hash") == f"{draft_hash(file, member, decode_source(content)):08x}":  # noqa: B009
+            _keep_siblings(file, content, folder)
+        kept[name] = section.model_copy(update={tag: f"{own_name}:{member}"})
     return kept
 
 
@@ -210,12 +213,11 @@ def class_names(sections: Mapping[str, Section]) -> list[str]:
 
 def told_apart(options: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Return a section's values without where its class stands, but with what the class means."""
-    tag = TAGS.get(name)
+    tag, hash_key = (CODE_KEYS[name], "attack_hash") if name == "faults" else (TAGS.get(name), "hash")
     if tag is None or not names_rules(options.get(tag)):
         return dict(options)
-    digest = options.get("hash")
-    others = {key: value for key, value in options.items() if key != "hash"}
-    return {**others, tag: f"{split(options[tag])[1]}, rules {digest}"}
+    others = {key: value for key, value in options.items() if key != hash_key}
+    return {**others, tag: f"{split(options[tag])[1]}, rules {options.get(hash_key)}"}
 
 
 def split(source: str) -> tuple[Path, str]:

@@ -80,8 +80,11 @@ def rules_warnings(experiment: Setup) -> Iterator[str]:
 
 
 def _unmeant_lies(experiment: Setup) -> Iterator[str]:
-    """Warn if liars do not attack."""
-    if experiment.faults.liars and experiment.faults.lie == "none" and not reads_lies(experiment):
+    """Warn if liars do not attack, or may do so twice."""
+    faults = experiment.faults
+    if faults.has_attack and reads_lies(experiment):
+        yield "faults.attack: the rules read `lies`, so the attack comes on top of whatever they let liars do"
+    if faults.liars and faults.attack is None and faults.lie == "none" and not reads_lies(experiment):
         yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
 
 

@@ -39,8 +39,9 @@ from gossamer.experiment._sections import (
 from gossamer.experiment._topologies import ExponentialTopology, FileTopology, TopologySection
 from gossamer.spec import rng, topology
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, Init, PolicyKind
-from gossamer.spec.nn import Model
+from gossamer.spec.nn import Bool, Model
 from gossamer.spec.plan import Absence, OwnLink, Plan, Topology
+from gossamer.spec.robust import choose_liars
 
 
 class Setup(Section):
@@ -76,6 +77,11 @@ class Setup(Section):
     def training_rounds(self) -> int:
         """The rounds that schedules and rules run over."""
         return self.experiment.rounds - (self.burst.sharing_rounds or 0)
+
+    @property
+    def liar_mask(self) -> Bool:
+        """Whether each node is among `faults.liars`, [N]."""
+        return choose_liars(self.experiment.seed, self.experiment.nodes, self.faults.liars)
 
     @property
     def has_ranged_radio(self) -> bool:

@@ -364,13 +364,16 @@ class Coordinator:
             self._exchange.answer_pulls(self._present_nodes(number))
             self._bring_back(self._repeat)
         here = self._present(number)
-        if self._server is not None:
-            left = np.nonzero(here)[0].tolist()
-            arrived = [frame for frame, _, _ in self._through(here, lost)]
-            self._dialogue.data += self._server.serve(number, arrived, left)
+        self._let_server_answer(number, here, lost)
         self._exchange.deliver(self._through(here, lost))
         reports = self._commit(number)
         return [self._row(node, reports.get(node), int(lost[node])) for node in range(self._settings.nodes)]
+
+    def _let_server_answer(self, number: int, here: NDArray[np.bool_], lost: NDArray[np.int64]) -> None:
+        """If there is a server, carry the frames to it, and put its answers in their place."""
+        if self._server is not None:
+            arrived = [frame for frame, _, _ in self._through(here, lost)]
+            self._dialogue.data += self._server.serve(number, arrived, np.nonzero(here)[0].tolist())
 
     def _begin_round(self, number: int) -> None:
         self._dialogue.begin_round(number)

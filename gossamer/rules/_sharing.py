@@ -43,6 +43,12 @@ class Policy:
         """Return the number of parts that a node can send."""
         return 1
 
+    def is_indexed(self, settings: Settings) -> bool:
+        """Tell whether messages name their units (SPEC.md 10.1)."""
+        if settings.policy is PolicyKind.RULES:
+            return settings.rules is not None and settings.rules.indexed
+        return self.indexed and settings.top < settings.model.parameters
+
     def part(self, state: Round) -> I16:
         """Return the part that each parameter belongs to, [P, N]."""
         return np.zeros(state.w.shape, np.int16)
@@ -101,7 +107,7 @@ class Policy:
         plain, settings = self.plain(state), state.settings
         if settings.liars:
             plain = lie(settings, state.number, plain)
-        indexed = self.indexed and settings.top < len(plain)
+        indexed = self.is_indexed(settings)
         return encode(settings, state.units, part, self.parts(settings), plain, self.weight(state), indexed), plain
 
     def merge(self, state: Round, others: F32, waves: Iterator[Wave]) -> F32:

@@ -35,6 +35,11 @@ def uses_access_point(experiment: Experiment) -> bool:
     return experiment.radio.kind == "wifi" or experiment.hil.backend == "remote"
 
 
+def _check_attack(experiment: Experiment) -> Iterator[Obstacle]:
+    if experiment.faults.has_attack:
+        yield Obstacle("firmware", "only the simulator runs faults.attack; use faults.lie", has_figures=False)
+
+
 def _check_sleep(experiment: Experiment) -> Iterator[Obstacle]:
     if experiment.energy.wait == "sleep":
         what = 'energy.wait is "sleep", but no firmware sleeps between rounds, so batteries last far less than modelled'
@@ -146,6 +151,7 @@ _ROWS: Final[tuple[tuple[str, Honoured | Limit, str], ...]] = (
     ("churn.leave", _COORDINATOR, "node from to"),
     ("churn.absent", _ASSUMED, "node leaves_s returns_s"),
     ("faults", _FIRMWARE, "liars lie lie_factor"),
+    ("faults", _check_attack, "attack attack_options attack_hash"),
     ("faults", _COORDINATOR, "groups event"),
     ("faults.event", _COORDINATOR, "at do nodes rate factor"),
     ("metrics", _COORDINATOR, "built_in callback"),

@@ -20,6 +20,7 @@ from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment
+from gossamer.experiment._attack import check_trusted
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
@@ -123,6 +124,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         check_resuming(job, folder, RunReader(folder).read().rounds == job.experiment.experiment.rounds)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
+    check_trusted(experiment.faults)
     tracker = reach(request.track)
     is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, experiment, request.stop_at)
     engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)

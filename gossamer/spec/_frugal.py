@@ -38,7 +38,7 @@ class FrugalNodes:
     def merge(self, w: F32, counts_own: Bool, values: F32, src: I64, dst: I64, accepted: Bool) -> None:
         """Merge messages into w [P, N], in place.
 
-        `values` [P, N] are what each node sent. The messages [M] are sorted by their frugal receiver `dst`, then by
+        `values` [P, M] are those of the messages, which are sorted by their frugal receiver `dst`, then by
         delivery, and their frames `accepted` [M, F] count. Where `counts_own` [N] is false, a node's own weight is 0.
         """
         own = np.where(counts_own & (self.trains | ~self._among_trainers), self._settings.own_weight, np.float32(0))
@@ -50,7 +50,7 @@ class FrugalNodes:
             covers &= self.trains[:, senders] | ~self._among_trainers[nodes]
             counts[:, nodes] = np.minimum(counts[:, nodes] + covers, self._settings.fifo)
             share = np.float32(1) / (own[:, nodes] + counts[:, nodes].astype(np.float32))
-            moved = w[:, nodes] + (values[:, senders] - w[:, nodes]) * share
+            moved = w[:, nodes] + (values[:, turn == number] - w[:, nodes]) * share
             w[:, nodes] = np.where(covers & np.isfinite(moved), moved, w[:, nodes])
 
 

@@ -19,6 +19,7 @@ import struct
 import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -44,6 +45,7 @@ from gossamer.spec.constants import (
 )
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.nn import Model, faults, task_words
+from gossamer.spec.settings import liar_words, listed_liars
 
 _HEADER = struct.Struct("<IHHII")
 _BLOCK = struct.Struct("<II")
@@ -54,7 +56,7 @@ _COUNT_BLOCKS = {"epochs": (Block.EPOCHS, 65535), "probes": (Block.PROBES, PROBE
 _PRIVACY = struct.Struct("<ff")
 _PRIVACY_WORDS = ("privacy_noise", "privacy_clip")
 # How the keys of a config begin that are not words of the image.
-_AS_BLOCKS = ("task", "privacy", *_COUNT_BLOCKS, *_EMPTY_BLOCKS)
+_AS_BLOCKS = ("task", "privacy", *_COUNT_BLOCKS, *_EMPTY_BLOCKS, "liar_")
 _NAMES = {SPEC_VERSION_PLAIN: CONFIG_WORDS, SPEC_VERSION: CONFIG_WORDS | RULES_WORDS}  # by version
 
 
@@ -192,6 +194,8 @@ def build_image(
     for name, (tag, _) in _COUNT_BLOCKS.items():
         if name in config:
             behind += pack_block(tag, struct.pack("<I", config[name]))
+    if liars := listed_liars(config):
+        behind += pack_block(Block.LIARS, np.array(liars, "<u4").tobytes())
     if "privacy_noise" in config:
         samples = struct.pack("<I", config["privacy_samples"]) if "privacy_samples" in config else b""
         behind += pack_block(Block.PRIVACY, _PRIVACY.pack(*(config[name] for name in _PRIVACY_WORDS)) + samples)
@@ -253,6 +257,11 @@ def parse_image(image: bytes) -> Image:
             config[name] = int.from_bytes(blocks[tag], "little")
             if len(blocks[tag]) != 4 or not 1 <= config[name] <= most:
                 raise MalformedError(f"the image's block {tag.name} does not hold a number from 1 to {most}")
+    if Block.LIARS in blocks:
+        liars = np.frombuffer(blocks[Block.LIARS], "<u4").tolist()
+        if len(liars) != config["liars"] or any(a >= b for a, b in pairwise([*liars, config["nodes"]])):
+            raise MalformedError("the image's block LIARS does not list its liars in ascending order")
+        config |= liar_words(liars)
     if Block.PRIVACY in blocks:
         config |= _parse_privacy(blocks[Block.PRIVACY], int(config["batch"]))
     model = Model.from_words(config)

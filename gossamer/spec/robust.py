@@ -17,14 +17,16 @@ _HALF = np.float32(0.5)
 
 def liars(settings: Settings) -> Bool:
     """Tell who lies, [N]."""
-    return draw_liars(settings.seed, settings.nodes, settings.liars)
+    return choose_liars(settings.seed, settings.nodes, settings.listed_liars or settings.liars)
 
 
-def draw_liars(seed: int, nodes: int, count: int) -> Bool:
-    """Tell which `count` of the nodes a seed makes lie, [N]."""
+def choose_liars(seed: int, nodes: int, given: int | tuple[int, ...]) -> Bool:
+    """Mark the listed nodes, or so many that the seed chooses, [N]."""
     ids = np.arange(nodes)
+    if isinstance(given, tuple):
+        return np.isin(ids, given)
     chosen = np.zeros(nodes, np.bool_)
-    chosen[np.lexsort((ids, rng.draws(seed, Stream.LIAR, 0, ids, 0)))[:count]] = True
+    chosen[np.lexsort((ids, rng.draws(seed, Stream.LIAR, 0, ids, 0)))[:given]] = True
     return chosen
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, get_type_hints
@@ -114,6 +114,7 @@ class Settings:
     auth: bool
     pace: Pace
     rules: OwnRules | None = None
+    listed_liars: tuple[int, ...] = ()  # Without them, the seed chooses the liars (SPEC.md 6.15).
     convex: bool = False
     independent_frames: bool = False  # A SEGMENT consists of slices (SPEC.md 10.6).
     statistics_apart: bool = False  # Running statistics count towards no norm of the weights (SPEC.md 6.17).
@@ -156,6 +157,7 @@ class Settings:
             "stair_at": tuple(int(words[f"stair_at{i}"]) for i in range(int(words["stair_count"]))),
             "loss_patience": tuple(int(words[f"loss_patience{i}"]) for i in range(int(words["loss_count"]))),
             "rules": OwnRules.from_words(words),
+            "listed_liars": listed_liars(words),
             "convex": "convex" in words,
             "independent_frames": "frames" in words,
             "statistics_apart": "frames" in words or "statistics" in words,
@@ -167,6 +169,16 @@ class Settings:
             if name not in own:
                 own[name] = kind(words[name] if kind is np.float32 else int(words[name]))
         return cls(**own)
+
+
+def liar_words(liars: Iterable[int]) -> dict[str, int]:
+    """Return the keys of a config that stand for the block LIARS."""
+    return {f"liar_{at}": node for at, node in enumerate(liars)}
+
+
+def listed_liars(words: Mapping[str, int | float]) -> tuple[int, ...]:
+    """Return the nodes of such keys."""
+    return tuple(int(words[f"liar_{at}"]) for at in range(int(words["liars"]))) if "liar_0" in words else ()
 
 
 @cache

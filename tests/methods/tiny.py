@@ -82,7 +82,8 @@ def run(folder: Path, name: str, shards: Any = None, **sections: dict[str, Any])
         for number in range(job.experiment.experiment.rounds):
             rows.append(place.round(number))
             weights.append(place.weights())
-            states.append({key: value.copy() for key, value in place._arrays().items() if key.startswith("rules0_")})
+            arrays = getattr(place, "_place", place)._arrays()  # An attack of the user's has a place around the engine.
+            states.append({key: value.copy() for key, value in arrays.items() if key.startswith("rules0_")})
     kept = {key.removeprefix("rules0_"): np.array([state[key] for state in states]) for key in states[0]}
     return Trace(job, np.array(weights, np.float64).transpose(0, 2, 1), rows, kept)
 

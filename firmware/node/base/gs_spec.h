@@ -509,6 +509,7 @@
 #define GS_BLOCK_FRAMES 1095910983u
 #define GS_BLOCK_STATISTICS 1414812487u
 #define GS_BLOCK_PROBES 1112690759u
+#define GS_BLOCK_LIARS 1095322695u
 #define GS_BLOCK_PRIVACY 1448235079u
 #define GS_BLOCK_REACH 1095062087u
 #define GS_BLOCK_ADDED 1145323847u
@@ -548,6 +549,7 @@
     X(FRAMES, frames) \
     X(STATISTICS, statistics) \
     X(PROBES, probes) \
+    X(LIARS, liars) \
     X(PRIVACY, privacy) \
     X(REACH, reach) \
     X(ADDED, added) \

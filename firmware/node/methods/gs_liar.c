@@ -12,6 +12,15 @@ bool gs_liar_is(const gs_config_t *config, uint16_t id)
     if (config->liars == 0) {
         return false;
     }
+    size_t bytes;
+    const uint8_t *listed = gs_config_block(config, GS_BLOCK_LIARS, &bytes);
+    if (listed) {
+        size_t at = 0;
+        while (at < bytes && gs_load_u32(listed + at) != id) {
+            at += 4;
+        }
+        return at < bytes;
+    }
     const uint32_t mine = draw_of(config, id);
     uint32_t before = 0;
     for (uint32_t other = 0; other < config->nodes; ++other) {

@@ -152,6 +152,9 @@ void gs_native_finish_crcs(gs_lender_t *lender);
 /* Keep a frame of control; `ctx` is the node. */
 void gs_native_on_send(void *ctx, const uint8_t *frame, size_t len);
 
+/* Keep all frames of a message in that way. */
+void gs_native_keep_frames(gs_native_t *native, const gs_frame_t *message);
+
 /* Keep a whole message of data for the next turn. */
 void gs_native_on_send_message(void *ctx, const gs_frame_t *message);
 

@@ -23,16 +23,16 @@ static void *renew(gs_native_buffer_t *buffer, size_t bytes)
     return gs_native_extend_or_die(buffer, bytes);
 }
 
-static void list_mail(gs_native_t *const *nodes, size_t count, gs_native_mail_t *mail)
+void gs_native_list_outgoing(gs_native_t *const *nodes, size_t count, gs_native_mail_t *mail)
 {
     mail->count = 0;
     for (size_t i = 0; i < count; ++i) {
-        mail->count += gs_native_count_sent(&nodes[i]->put_aside);
+        mail->count += gs_native_count_sent(&nodes[i]->outbox);
     }
     gs_native_message_t *next = renew(&mail->listed, (mail->count + 1) * sizeof *next);
     mail->messages = next;
     for (size_t i = 0, frames = 0; i < count; ++i) {
-        const gs_native_outbox_t *outbox = &nodes[i]->put_aside;
+        const gs_native_outbox_t *outbox = &nodes[i]->outbox;
         for (size_t m = 0; m < gs_native_count_sent(outbox); ++m) {
             const gs_native_sent_t *sent = gs_native_list_sent(outbox) + m;
             *next++ = (gs_native_message_t){.payload = outbox->payloads.bytes + sent->at,
@@ -74,10 +74,10 @@ static void sort_mail(gs_native_mail_t *mail, size_t nodes, size_t first)
 
 void gs_native_turn(gs_native_t *const *nodes, size_t count, size_t first, gs_native_mail_t *mail)
 {
+    gs_native_list_outgoing(nodes, count, mail);
     for (size_t i = 0; i < count; ++i) {
         gs_native_put_aside(nodes[i]);
     }
-    list_mail(nodes, count, mail);
     sort_mail(mail, count, first);
     mail->fates = NULL;
 }

@@ -77,6 +77,15 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     memcpy(gs_native_extend_or_die(&outbox->messages, sizeof message), &message, sizeof message);
 }
 
+void gs_native_keep_frames(gs_native_t *native, const gs_frame_t *message)
+{
+    uint8_t bytes[GS_MTU_MAX];
+    for (uint32_t fragment = 0; fragment < message->fragments; ++fragment) {
+        const gs_frame_t frame = gs_native_frame_of(&native->node, message, fragment);
+        gs_native_on_send(native, bytes, gs_wire_pack(&frame, gs_node_key(&native->node, frame.type), bytes));
+    }
+}
+
 /* Data go to other nodes, the rest to the coordinator. In lockstep, it reads all but errors from the node itself. */
 void gs_native_on_send_message(void *ctx, const gs_frame_t *message)
 {
@@ -84,11 +93,7 @@ void gs_native_on_send_message(void *ctx, const gs_frame_t *message)
     if (gs_frame_is_data(message)) {
         put_out(native, message);
     } else if (message->type == GS_MESSAGE_ERROR || native->node.config.pace == GS_PACE_FREE) {
-        uint8_t bytes[GS_MTU_MAX];
-        for (uint32_t fragment = 0; fragment < message->fragments; ++fragment) {
-            const gs_frame_t frame = gs_native_frame_of(&native->node, message, fragment);
-            gs_native_on_send(native, bytes, gs_wire_pack(&frame, gs_node_key(&native->node, frame.type), bytes));
-        }
+        gs_native_keep_frames(native, message);
     }
 }
 

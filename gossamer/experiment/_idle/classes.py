@@ -61,7 +61,7 @@ def _in_attacks(e: Setup) -> Iterator[Idle]:
         if "liars" not in assumed_by(e.policy.program):  # That assumption has its own warning.
             yield from if_given(e, "policy", "alie ipm", "without liars", "set faults.liars above 0")
     elif values["alie"] or values["ipm"]:
-        if e.faults.liars >= e.experiment.nodes:
+        if e.faults.liar_count >= e.experiment.nodes:
             what = "includes every node, so the attack has no honest models to start from"
             yield Idle("faults.liars", what, "lower it")
         if e.faults.lie != "none":

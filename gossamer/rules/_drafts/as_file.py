@@ -12,11 +12,12 @@ import symtable
 import sys
 import textwrap
 from annotationlib import Format, call_evaluate_function
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
+from functools import partial
 from operator import attrgetter
-from types import FunctionType, ModuleType
+from types import FunctionType, MethodType, ModuleType
 from typing import Any, TypeAliasType
 
 from gossamer.rules._as_file import _joined, _literal, _members
@@ -39,8 +40,27 @@ def draft_as_file(cls: type[Rules]) -> str:
     return text
 
 
+def function_as_file(function: Callable[..., Any], name: str) -> str:
+    """Return such a file in which a function, or any other callable, has this name. Raises RulesError."""
+    inner, given = (
+        (function.func, (function.args, function.keywords)) if isinstance(function, partial) else (function, None)
+    )
+    writer = _Writer(inner if isinstance(inner, FunctionType) else type(getattr(inner, "__self__", inner)))
+    if isinstance(inner, MethodType):
+        expression = f"{writer.expression(inner.__self__)}.{inner.__name__}"
+    else:
+        expression = writer.expression(inner)
+    if given:
+        writer.imports["import functools"] = None
+        expression = f"functools.partial({expression}, *{writer.expression(given[0])}, **{writer.expression(given[1])})"
+    if expression != name:
+        writer.parts.append(f"{name} = {expression}")
+    note_written(function, text := _joined(list(writer.imports), writer.parts))
+    return text
+
+
 class _Writer:
-    def __init__(self, cls: type) -> None:
+    def __init__(self, cls: type | FunctionType) -> None:
         self._cls = cls
         self.imports: dict[str, None] = {}  # a set of lines, in their order
         self.parts: list[str] = []
@@ -74,6 +94,10 @@ class _Writer:
             if is_routine and inspect.unwrap(method) not in functions:
                 kind = "" if member is method else type(member).__name__
                 self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', method, scope)})")
+
+    def expression(self, value: Any) -> str:
+        """Return the text of a value, and add what that needs."""
+        return self._expression("", value, {})
 
     def _present_constants(self, value: type | FunctionType, node: ast.AST) -> Iterator[str]:
         """Yield assignments for the numbers and texts of a class that differ from those in its text."""

@@ -1,4 +1,4 @@
-"""Let a run call the very class that a notebook gave it, so that the class shares the notebook's variables.
+"""Let a run call the very class or attack that a notebook gave it, so that the class shares the notebook's variables.
 
 The run still keeps the class as a file. A study runs that file instead, since its trials must not affect each other.
 """
@@ -8,11 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Final
+from typing import Any, Final
 
-from gossamer.rules.author import Rules
-
-_CLASSES: Final[ContextVar[dict[str, type[Rules]] | None]] = ContextVar("classes", default=None)
+_CLASSES: Final[ContextVar[dict[str, Any] | None]] = ContextVar("classes", default=None)
 
 
 @contextmanager
@@ -25,12 +23,12 @@ def with_live_classes() -> Iterator[None]:
         _CLASSES.reset(token)
 
 
-def note_written(cls: type[Rules], text: str) -> None:
-    """Remember the class that a file's text stands for."""
+def note_written(value: object, text: str) -> None:
+    """Remember the class or attack that a file's text stands for."""
     if (classes := _CLASSES.get()) is not None:
-        classes[text] = cls
+        classes[text] = value
 
 
-def live_class(text: str) -> type[Rules] | None:
-    """Return the class that a file's text stands for, if there is one."""
+def live_object(text: str) -> Any:
+    """Return the class or attack that a file's text stands for, if there is one."""
     return (_CLASSES.get() or {}).get(text)

@@ -17,7 +17,7 @@ from gossamer._util.code_copy import CodeCopy
 from gossamer.rules._checking.left_out import left_out
 from gossamer.rules._drafts.declarations import Declarations
 from gossamer.rules._drafts.interface import with_interface
-from gossamer.rules._drafts.live import live_class
+from gossamer.rules._drafts.live import live_object
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_names, sibling_texts
 from gossamer.rules._drafts.usage import usage_of
@@ -49,7 +49,7 @@ class Draft(Program):
     def __init__(
         self, path: Path, name: str, text: str, role: Role, obstacles: Sequence[RulesProblem], code: CodeCopy | None
     ) -> None:
-        self.code, self._text, source = code or _present_code(path, text), text, Source.of(path.name, text)
+        self.code, self._text, source = code or present_code(path, text), text, Source.of(path.name, text)
         with self.code.imported(anew=True):
             self._hash = draft_hash(path, name, text)
             with noting_files() as self._opened:
@@ -82,12 +82,12 @@ class Draft(Program):
     @property
     def is_live(self) -> bool:
         """Whether the run calls a notebook's own class, which shares the notebook's modules."""
-        return live_class(self._text) is not None
+        return live_object(self._text) is not None
 
     def is_current(self) -> bool:
         """Tell whether its modules, and the files that running them has read, are unchanged."""
         assert self.path is not None
-        is_same = _present_code(self.path, self._text).modules == self.code.modules
+        is_same = present_code(self.path, self._text).modules == self.code.modules
         return is_same and state_of(self._opened) == self._opened_state
 
     @cached_property
@@ -131,7 +131,7 @@ class Draft(Program):
     def _class(self) -> type[Rules]:
         assert self.path is not None
         with self.code.imported():  # A simulation that has started provides fresh modules.
-            cls = live_class(self._text) or class_of_run(self.path, self._text, self._class_name)
+            cls = live_object(self._text) or class_of_run(self.path, self._text, self._class_name)
         return self._with_interface(cls)
 
     def _with_interface(self, cls: type[Rules]) -> type[Rules]:
@@ -197,7 +197,8 @@ def draft_hash(path: Path, name: str, text: str) -> int:
     return hash_of(repr(("draft", name, [one.rstrip() for one in (text, *sibling_texts(path, text).values())])))
 
 
-def _present_code(path: Path, text: str) -> CodeCopy:
+def present_code(path: Path, text: str) -> CodeCopy:
+    """Copy a file's text and the user's modules that it imports."""
     return replace(CodeCopy.of_content(text.encode(), sibling_names(path, text)), is_draft=True)
 
 
@@ -217,7 +218,7 @@ def load_or_draft(
         what = f"{name} runs as ordinary Python, and rule files in a run's or fleet's folder are only read"
         raise RulesError([RulesProblem(path.name, 0, 0, 0, "", what, trusting(path))])
     if may_run:
-        _allow_imports(path, text)
+        allow_imports(path, text)
     if may_run and (known := _DRAFTS.get(key)) and (was_draft or not recorded) and (code or known.is_current()):
         return known
     try:
@@ -239,7 +240,7 @@ def load_or_draft(
     return translated
 
 
-def _allow_imports(path: Path, text: str) -> None:
+def allow_imports(path: Path, text: str) -> None:
     """Let a file import the modules beside it, as a script can, rather than those beside another rule file."""
     folder = str(path.parent)
     if not (siblings := sibling_texts(path, text)) or sys.path[:1] == [folder]:

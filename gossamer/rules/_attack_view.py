@@ -1,0 +1,205 @@
+"""Show an attack the messages of a round, the same in both engines."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from gossamer.spec.constants import SERVER
+from gossamer.spec.nn import F32, I64, Bool
+from gossamer.spec.plan import Plan
+
+type Arrays = Any  # A message: one array, or a tuple of them.
+
+
+@dataclass(frozen=True)
+class Content:
+    """What a message holds."""
+
+    field: float
+    arrays: Arrays
+    covered: Bool | None  # The coordinates of the model that it carries; None for a class's own arrays.
+
+
+@dataclass(frozen=True)
+class Traffic:
+    """The messages [M] that nodes are about to send, by source and then in the order of sending."""
+
+    round: int
+    src: I64
+    dst: I64
+    payload: I64  # Messages with the same number have the same content.
+    read: Callable[[int], Content]  # Decodes a message, by its row.
+    weights: Callable[[int], F32]  # By node.
+    gaps: Callable[[int], F32]  # By node: a new array with what stands for the coordinates that it does not send.
+
+
+class Observed:
+    """What the liars know of the traffic. Each message is decoded only if an attack looks at it, and only once."""
+
+    def __init__(self, traffic: Traffic, plan: Plan, liars: Bool) -> None:
+        self.traffic = traffic
+        self.plan = plan
+        self.liars: list[int] = np.flatnonzero(liars).tolist()
+        self.shared: dict[Any, Any] = {}
+        self._lies: list[bool] = liars.tolist()
+        self._contents: dict[int, Content] = {}
+        self._stacks: dict[bool, tuple[tuple[int, ...], Arrays]] = {}
+        self.by_receiver: defaultdict[int, dict[int, list[int]]] = defaultdict(dict)  # The rows from each sender.
+        self.to_first_receiver: dict[int, list[int]] = {}  # The rows of each sender.
+        for row, (src, dst) in enumerate(zip(traffic.src.tolist(), traffic.dst.tolist(), strict=True)):
+            rows = self.by_receiver[dst].setdefault(src, [])
+            rows.append(row)
+            self.to_first_receiver.setdefault(src, rows)
+
+    def lies(self, node: int) -> bool:
+        """Tell whether a node is a liar. The server is none."""
+        return node != SERVER and self._lies[node]
+
+    def content(self, row: int) -> Content:
+        """Return a message."""
+        number = int(self.traffic.payload[row])
+        if number not in self._contents:
+            self._contents[number] = self.traffic.read(row)
+        return self._contents[number]
+
+    def stacked(self, rows: list[int], like: Arrays, *, is_of_all: bool) -> Arrays:
+        """Return messages along a first axis, read-only. The last stack of all nodes and that of a victim are kept."""
+        key = tuple(self.traffic.payload[rows].tolist())
+        if not rows or self._stacks.get(is_of_all, (None,))[0] != key:
+            messages = [self.content(row).arrays for row in rows]
+            if isinstance(like, tuple):
+                stack = tuple(_stacked([one[at] for one in messages], own) for at, own in enumerate(like))
+            else:
+                stack = _stacked(messages, like)
+            self._stacks[is_of_all] = key, stack
+        return self._stacks[is_of_all][1]
+
+
+def _stacked(arrays: list[Any], like: Any) -> Any:
+    if len({one.shape for one in arrays}) > 1:
+        return [one.copy() for one in arrays]
+    stack = np.array(arrays) if arrays else np.empty((0, *like.shape), like.dtype)
+    stack.flags.writeable = False
+    return stack
+
+
+def _copied(message: Arrays) -> Arrays:
+    return tuple(one.copy() for one in message) if isinstance(message, tuple) else message.copy()
+
+
+class AttackView:
+    """What an attack knows about one message from a liar to an honest node.
+
+    A message is a vector [P], or the arrays that the rules packed. If it carries only some coordinates, the others hold
+    the sender's weights, or zeros if the policy sends something else than weights.
+    """
+
+    round: int
+    """The round's number, from 0."""
+    liar: int
+    """The node that sends."""
+    victim: int
+    """The node that receives. FedAvg's server has the id 65534."""
+    position: int
+    """Which of the liar's messages to this victim it is, from 0. Of other nodes, the view shows the message at the
+    same position, or their last one."""
+    field: float
+    """The message's weight field. Assign to it to forge that, too."""
+    shared: dict[Any, Any]
+    """A dictionary for results that several calls need. It is empty at the start of each round."""
+
+    def __init__(self, observed: Observed, liar: int, victim: int, position: int) -> None:
+        self._observed = observed
+        self._senders = observed.by_receiver[victim]
+        self._true = observed.content(self._senders[liar][position])
+        self.round = observed.traffic.round
+        self.liar = liar
+        self.victim = victim
+        self.position = position
+        self.field = self._true.field
+        self.shared = observed.shared
+
+    @cached_property
+    def message(self) -> Arrays:
+        """What the liar would have sent if it were honest."""
+        return _copied(self._true.arrays)
+
+    @property
+    def covered(self) -> Bool | None:
+        """Which coordinates the message carries, [P]; None if it consists of other arrays."""
+        return None if self._true.covered is None else self._true.covered.copy()
+
+    @cached_property
+    def own(self) -> Arrays | None:
+        """The victim's own message. It is None for the server, and if a victim sends none of its class's arrays."""
+        if (rows := self._observed.to_first_receiver.get(self.victim)) is not None:
+            return _copied(self._observed.content(self._at_position(rows)).arrays)
+        if self.victim == SERVER or self._true.covered is None:
+            return None
+        return self._observed.traffic.gaps(self.victim)
+
+    @cached_property
+    def heard_from(self) -> list[int]:
+        """The honest nodes that send to the victim in this round, in ascending order."""
+        return [node for node in self._senders if not self._observed.lies(node)]
+
+    @cached_property
+    def heard_liars(self) -> list[int]:
+        """The liars that do, including this one."""
+        return [node for node in self._senders if self._observed.lies(node)]
+
+    @cached_property
+    def heard(self) -> Arrays:
+        """The messages of `heard_from`, before any loss: [h, P], read-only. Of several arrays, it is a tuple with each
+        one stacked, or listed if its shapes differ."""  # noqa: D205, D209
+        rows = [self._at_position(self._senders[node]) for node in self.heard_from]
+        return self._observed.stacked(rows, self._true.arrays, is_of_all=False)
+
+    @cached_property
+    def honest_nodes(self) -> list[int]:
+        """All honest nodes that send in this round, in ascending order."""
+        return [node for node in self._observed.to_first_receiver if not self._observed.lies(node)]
+
+    @cached_property
+    def honest(self) -> Arrays:
+        """What each of them sends to its first receiver, in the form of `heard`."""
+        rows = [self._at_position(self._observed.to_first_receiver[node]) for node in self.honest_nodes]
+        return self._observed.stacked(rows, self._true.arrays, is_of_all=True)
+
+    @property
+    def liars(self) -> list[int]:
+        """All liars, in ascending order."""
+        return list(self._observed.liars)
+
+    @property
+    def seed(self) -> int:
+        """The experiment's seed."""
+        return self._observed.plan.seed
+
+    @cached_property
+    def rng(self) -> np.random.Generator:
+        """A generator whose numbers depend only on the seed, round, liar, victim and position."""
+        return np.random.default_rng([*divmod(self.seed, 2**32), self.round, self.liar, self.victim, self.position])
+
+    def weights(self, node: int) -> F32:
+        """Return any node's weights [P], after this round's training."""
+        return self._observed.traffic.weights(self._checked(node)).copy()
+
+    def peers(self, node: int) -> list[int]:
+        """Return the nodes to which a node may send in this round."""
+        peers: list[int] = self._observed.plan.peers(self.round)[self._checked(node)].tolist()
+        return peers
+
+    def _checked(self, node: int) -> int:
+        if not 0 <= node < self._observed.plan.nodes:
+            raise IndexError("the server has no weights or peers" if node == SERVER else f"there is no node {node}")
+        return node
+
+    def _at_position(self, rows: list[int]) -> int:
+        return rows[min(self.position, len(rows) - 1)]

@@ -1,0 +1,205 @@
+"""`faults.attack` in both engines: what an attack sees, what victims receive, and the published attacks in float64."""
+
+import numpy as np
+import pytest
+from scipy.stats import norm
+
+from tests.conformance.test_equal import assert_equal_everywhere, first_difference, prepare
+from tests.conformance.test_equal import run as rows_of
+from tests.conformance.test_independent_frames import BAD_LINK, CASES, small
+from tests.methods.tiny import adjacency, assert_close, metropolis, run
+
+# Nodes 1 and 6 lie. Node 0 hears both, node 4 one, node 7 none, and node 5 only a liar.
+LINKS = [(0, 1), (0, 2), (0, 3), (0, 4), (0, 6), (0, 7), (1, 2), (1, 5), (1, 6), (2, 3), (2, 7), (3, 4), (4, 6), (4, 7)]
+LIARS = [1, 6]
+HONEST = [0, 2, 3, 4, 5, 7]
+GRAPH = {"experiment": {"nodes": 8, "rounds": 3}, "topology": {"kind": "file", "links": [list(one) for one in LINKS]}}
+MIXING = metropolis(LINKS)
+
+
+def senders(victim, among):
+    return [node for node in among if adjacency(LINKS)[victim, node]]
+
+
+def alie(x, victim, z=None):
+    heard = senders(victim, HONEST)
+    b = len(senders(victim, LIARS))
+    n = len(heard) + b
+    if z is None:
+        z = norm.ppf((n - max(1, np.floor((n + 1) / 2) - b)) / n) if n > 1 else 0
+    models = x[heard if len(heard) > 1 else HONEST]
+    return models.mean(axis=0) + z * np.sqrt(((models - models.mean(axis=0)) ** 2).sum(axis=0) / (len(models) - 1))
+
+
+def ipm(x, victim, epsilon=0.1):
+    return -epsilon * x[senders(victim, HONEST) or HONEST].mean(axis=0)
+
+
+def sign_flipping(x, victim, scale=1.0):
+    return -scale * x[[victim, *senders(victim, HONEST)]].mean(axis=0)
+
+
+def isolation(x, victim, metropolis=True):
+    weights = MIXING[victim] if metropolis else adjacency(LINKS)[victim] + np.eye(8)[victim]
+    return (weights.sum() * x[victim] - weights[HONEST] @ x[HONEST]) / weights[LIARS].sum()
+
+
+def attacked(folder, attack, options=None, name="dpsgd", **sections):
+    faults = {"liars": LIARS, "attack": attack} | ({"attack_options": options} if options else {})
+    return run(folder, name, faults=faults, **GRAPH | sections)
+
+
+def own_attack(folder, body):
+    (folder / "mine.py").write_text(f"import numpy as np\n\ndef attack(view):\n{body}\n")
+    return "mine.py:attack"
+
+
+@pytest.mark.parametrize(
+    ("attack", "options"),
+    [
+        (alie, {}),
+        (alie, {"z": -1.5}),
+        (ipm, {}),
+        (ipm, {"epsilon": 2}),
+        (sign_flipping, {}),
+        (sign_flipping, {"scale": 3.0}),
+        (isolation, {}),
+        (isolation, {"metropolis": False}),
+    ],
+)
+def test_published_attacks_follow_their_definitions(attack, options, tmp_path):
+    trace = attacked(tmp_path, attack.__name__, options)
+    for before, found in zip(trace.x, trace.x[1:], strict=False):
+        x = trace.step(before)
+        for node in range(8):
+            received = x.copy()
+            if node in HONEST and senders(node, LIARS):
+                received[LIARS] = attack(x, node, **options)
+            assert_close(found[node], MIXING[node] @ received)
+
+
+def test_an_isolated_node_learns_alone(tmp_path):
+    trace, alone = attacked(tmp_path, "isolation"), run(tmp_path, "local", **GRAPH)
+    assert_close(trace.x[:, [0, 2, 4, 5]], alone.x[:, [0, 2, 4, 5]])
+    assert np.abs(trace.x[:, 7] - alone.x[:, 7]).max() > 0.01
+
+
+def test_gaussian_noise_is_independent_and_has_its_deviation(tmp_path):
+    trace = attacked(tmp_path, "gaussian", {"sigma": 4.0}, model={"layers": [3, 150, 3]})
+    x = trace.step(trace.x[0])
+
+    def noise(node):
+        honest = x.copy()
+        honest[LIARS] = x[senders(node, HONEST)].mean(axis=0)
+        return (trace.x[1, node] - MIXING[node] @ honest) / np.linalg.norm(MIXING[node, LIARS])
+
+    found = np.array([noise(node) for node in (0, 2, 4)])
+    assert_close(found.std(axis=1), 4, 0.3)
+    assert_close(np.corrcoef(found), np.eye(3), 0.12)
+
+
+def test_what_an_attack_sees(tmp_path):
+    body = f"""
+    if (view.round, view.liar, view.victim) == (1, 6, 4):
+        names = "message own heard heard_from heard_liars honest honest_nodes liars covered field position seed"
+        seen = {{name: getattr(view, name) for name in names.split()}}
+        np.savez({str(tmp_path / "seen.npz")!r}, weights=view.weights(5), peers=view.peers(2), **seen)
+    return view.message"""
+    trace = attacked(tmp_path, own_attack(tmp_path, body))
+    x, seen = trace.step(trace.x[1]), np.load(tmp_path / "seen.npz")
+    expected = {
+        **{"message": x[6], "own": x[4], "heard": x[[0, 3, 7]], "honest": x[HONEST], "weights": x[5], "covered": True},
+        **{"heard_from": [0, 3, 7], "heard_liars": [6], "honest_nodes": HONEST, "liars": LIARS, "peers": [0, 1, 3, 7]},
+        **{"field": 3, "position": 0, "seed": 1},
+    }
+    for name, value in expected.items():
+        assert_close(seen[name], value)
+
+
+def test_silence_costs_no_bytes_and_a_forged_field_changes_the_weight(tmp_path):
+    body = "    view.field = 99\n    return None if view.liar == 1 else view.message"
+    trace, honest = attacked(tmp_path, own_attack(tmp_path, body)), run(tmp_path, "dpsgd", **GRAPH)
+    mixing = MIXING.copy()
+    mixing[HONEST, 1], mixing[[0, 4], 6] = 0, 1 / 100
+    mixing += np.diag(1 - mixing.sum(axis=1))
+    assert_close(trace.x[1], mixing @ trace.step(trace.x[0]))
+    for name in "bytes_sent", "frames_sent":
+        assert (trace.column(name) == honest.column(name) * [1, 1 / 4, 1, 1, 1, 1, 1, 1]).all()
+
+
+def test_the_server_is_a_victim(tmp_path):
+    trace = attacked(tmp_path, "ipm", {"epsilon": 2.0}, "fedavg")
+    assert_close(trace.x[1, 0], trace.step(trace.x[0])[HONEST].mean(axis=0) * (6 - 2 * 2) / 8)
+
+
+@pytest.mark.parametrize(("name", "gaps"), [("topk", "view.weights(node)"), ("choco", "0")])
+def test_gaps_of_a_sparse_message(name, gaps, tmp_path):
+    body = f"""
+    assert view.covered.sum() == 3
+    node = view.liar
+    assert (view.message == {gaps})[~view.covered].all() and view.message[view.covered].all()
+    return np.where(view.covered, view.message, np.nan)"""
+    trace = attacked(tmp_path, own_attack(tmp_path, body), name=name, policy={"ratio": 0.25})
+    assert (trace.x == run(tmp_path, name, policy={"ratio": 0.25}, **GRAPH).x).all()
+
+
+# It depends on all that the view shows, and sends nothing, overflows and NaN, too.
+EVERYTHING = """
+    if (draw := view.rng.random()) < 0.15:
+        return None
+    view.field = view.field * 2 + view.position
+    total = view.heard.sum(axis=0) - view.honest.sum(axis=0) + view.weights(view.liar) * view.covered
+    total += view.message + (0 if view.own is None else view.own)
+    total[np.flatnonzero(view.covered)[-1]] += np.nan if draw > 0.95 else np.inf if draw > 0.9 else 0
+    return total / 4"""
+JOINED = {"link": BAD_LINK | {"loss": 0.02, "corruption": 0.0}}
+DEFENCES = {
+    "a median": small("dpsgd", 32, robust="median"),
+    "gist": small("gist", 8, robust="clipped", success="equal", head=0.3),
+    "a server": small("fedavg", 8),
+    "pulls": small("segmented_gossip", 16),
+    "choco": small("choco", 4, frames="joined") | JOINED,
+    "a mask": small("gossipfl", 2, ratio=0.3),
+    "topk": small("topk", 1, frames="joined") | JOINED,
+    "whole models": small("epidemic", 32, frames="joined") | {"link": {}, "churn": {"away": 0.3}},
+    "a server without slices": small("fedavg", 32, frames="joined") | JOINED,
+    "krum": small("krum", 8, frames="joined") | JOINED,
+    **{name: CASES[name] for name in ("a unit in several frames", "error feedback", "own merge with senders")},
+    **{name: CASES[name] for name in ("own arrays with an index", "statistics", "frugal")},
+}
+
+
+@pytest.mark.long(after=4)
+@pytest.mark.parametrize("defence", DEFENCES)
+def test_both_engines_agree_under_attack(defence, tmp_path):
+    tables = DEFENCES[defence]
+    job = prepare(tables | {"faults": {"liars": [0, 3], "attack": own_attack(tmp_path, EVERYTHING)}}, tmp_path)
+    found = rows_of(job, "native", tmp_path)
+    assert first_difference(rows_of(job, "numpy", tmp_path), found) is None
+    honest = rows_of(prepare(tables | {"faults": {}}, tmp_path), "native", tmp_path)
+    assert any(found[-1][node]["weights_crc"] != honest[-1][node]["weights_crc"] for node in (1, 2, 4))
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    "defence", ["gist", "a server", "pulls", "choco", "error feedback", "own arrays with an index"]
+)
+def test_a_true_message_arrives_as_without_an_attack(defence, tmp_path):
+    tables = DEFENCES[defence] | {"faults": {}}
+    tables["policy"] = tables["policy"] | {"bits": 16}  # Rounding to these twice changes nothing.
+    honest = rows_of(prepare(tables, tmp_path), "native", tmp_path)
+    tables["faults"] = {"liars": [0, 3], "attack": own_attack(tmp_path, "    return view.message")}
+    assert first_difference(honest, rows_of(prepare(tables, tmp_path), "native", tmp_path)) is None
+
+
+def test_listed_liars_lie(tmp_path):
+    trace = run(tmp_path, "dpsgd", faults={"liars": [6, 1], "lie_factor": 2.0}, **GRAPH)
+    x = trace.step(trace.x[0])
+    sent = np.where(np.isin(range(8), LIARS)[:, None], -2 * x, x)
+    assert_close(trace.x[1], MIXING @ sent + np.diag(MIXING)[:, None] * (x - sent))
+
+
+@pytest.mark.parametrize("place", ["native", pytest.param("host", marks=pytest.mark.long)])
+def test_listed_liars_are_the_same_in_every_place(place, tmp_path):
+    tables = small("dpsgd", 8) | {"faults": {"liars": [0, 3, 4], "lie": "noise"}}
+    assert_equal_everywhere(tables, tmp_path, ("numpy", place))
