@@ -52,12 +52,14 @@ _NUMBERS = (
     "BURST_NEWS_FACTOR", "BURST_SPLIT_MS", "BURST_TURNS_ENOUGH", "BURST_CROWD_TEACHERS", "BURST_PACE_MS_MIN",
     "BURST_GAIN", "BURST_LOCAL_STEPS_MAX", "BURST_STEPS_PER_AIR_S", "BURST_DECAY_PERMILLE", "BURST_DECAY_PERMILLE_MAX",
     "DRIFT_PERCENT_MAX", "DRIFT_SAMPLES_MAX", "SENSITIVITY_PERCENT_MIN", "SENSITIVITY_PERCENT_MAX",
+    "ARRAYS_HEADER_BYTES", "WHOLE_HEADER_BYTES", "ARRAY_RANK_MAX", "ARRAY_BOUND_WORDS", "ARRAYS_BYTES_MAX",
 )  # fmt: skip
 _ENUMS: tuple[tuple[str, type[IntEnum] | type[IntFlag]], ...] = (
     ("STREAM", constants.Stream),
     ("SECRET", constants.SecretUse),
     ("MESSAGE", constants.MessageType),
     ("CODING", constants.Coding),
+    ("ELEMENT", constants.Element),
     ("POLICY", constants.PolicyKind),
     ("UNIT", constants.Unit),
     ("SCORE", constants.Score),

@@ -337,6 +337,16 @@ static bool read_frames(gs_config_t *config)
            (gs_config_has_slices(config) && gs_config_frame_bytes(config) >= overhead + GS_SLICE_ROOM_MIN);
 }
 
+/* Whether the block ARRAYS, if there is one, has its length and belongs to rules that send whole messages. */
+static bool has_sound_arrays(const gs_config_t *config)
+{
+    size_t bytes;
+    const uint8_t *block = gs_config_block(config, GS_BLOCK_ARRAYS, &bytes);
+    return !block || (bytes >= 8 && bytes == 8 + (uint64_t)gs_load_u32(block + 4) * 4 * GS_ARRAY_BOUND_WORDS &&
+                      gs_load_u32(block) <= GS_ARRAYS_BYTES_MAX && config->policy == GS_POLICY_RULES &&
+                      !config->independent_frames);
+}
+
 /* Check the chain of blocks that fills the image from `at` on. config->behind grows by each block that has passed. */
 static gs_err_t read_blocks(gs_config_t *config, const uint8_t *image, size_t len, uint64_t at)
 {
@@ -361,7 +371,7 @@ static gs_err_t read_blocks(gs_config_t *config, const uint8_t *image, size_t le
     config->convex = gs_config_block(config, GS_BLOCK_CONVEX, &convex_bytes) != NULL;
     const bool is_sound = read_task(config) && read_starts(config) && gs_roles_are_valid(config) &&
                           has_sound_epochs(config) && has_sound_liars(config) && read_bursts(config) &&
-                          read_frames(config) && gs_burst_plan_read(config);
+                          read_frames(config) && has_sound_arrays(config) && gs_burst_plan_read(config);
     return is_sound ? GS_OK : GS_ERR_IMAGE_BLOCK;
 }
 

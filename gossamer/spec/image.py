@@ -25,6 +25,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.spec.array_message import Limits
 from gossamer.spec.constants import (
     CONFIG_WORDS,
     DEEP_LAYERS_MAX,
@@ -56,7 +57,7 @@ _COUNT_BLOCKS = {"epochs": (Block.EPOCHS, 65535), "probes": (Block.PROBES, PROBE
 _PRIVACY = struct.Struct("<ff")
 _PRIVACY_WORDS = ("privacy_noise", "privacy_clip")
 # How the keys of a config begin that are not words of the image.
-_AS_BLOCKS = ("task", "privacy", *_COUNT_BLOCKS, *_EMPTY_BLOCKS, "liar_")
+_AS_BLOCKS = ("task", "privacy", "arrays", *_COUNT_BLOCKS, *_EMPTY_BLOCKS, "liar_")
 _NAMES = {SPEC_VERSION_PLAIN: CONFIG_WORDS, SPEC_VERSION: CONFIG_WORDS | RULES_WORDS}  # by version
 
 
@@ -177,7 +178,8 @@ def build_image(
     `test_x` is [n, d0] as stored, `test_y` the stored targets, `given` the given parameters, `behind` any number of
     blocks from `pack_block`, joined. A `task` in the config becomes the blocks TASK and TARGETS, and each of
     `convex`, `frames`, `statistics`, `epochs` and `probes` the block of that name. `privacy_noise`,
-    `privacy_clip` and the optional `privacy_samples` become the block PRIVACY.
+    `privacy_clip` and the optional `privacy_samples` become the block PRIVACY, and the words of
+    `array_message.Limits` the block ARRAYS.
     """
     version = image_version(config)
     names, further = _NAMES[version], further_words(config.get("layers", 0))
@@ -199,6 +201,8 @@ def build_image(
     if "privacy_noise" in config:
         samples = struct.pack("<I", config["privacy_samples"]) if "privacy_samples" in config else b""
         behind += pack_block(Block.PRIVACY, _PRIVACY.pack(*(config[name] for name in _PRIVACY_WORDS)) + samples)
+    if limits := Limits.from_words(config):
+        behind += pack_block(Block.ARRAYS, limits.block())
     if model.task is not Task.CLASSIFICATION:
         behind += _task_blocks(model, test_y)
         test_y = np.zeros(len(test_y), np.uint8)  # the blocks can be found without knowing the task
@@ -264,6 +268,8 @@ def parse_image(image: bytes) -> Image:
         config |= liar_words(liars)
     if Block.PRIVACY in blocks:
         config |= _parse_privacy(blocks[Block.PRIVACY], int(config["batch"]))
+    if Block.ARRAYS in blocks:
+        config |= Limits.from_block(blocks[Block.ARRAYS]).words()
     model = Model.from_words(config)
     for what, _ in model.objective.misfits():
         raise MalformedError(f"the image's layers: {what}")

@@ -10,6 +10,7 @@ from typing import Any, get_type_hints
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.spec.array_message import Limits
 from gossamer.spec.constants import (
     GRADIENT_SCORES,
     Init,
@@ -40,6 +41,7 @@ class OwnRules:
     asks: bool  # nodes ask each other for parts
     parts: int
     values: int  # at most, in a message
+    arrays: Limits | None = None  # None if all messages are coordinates of the model
 
     @classmethod
     def from_words(cls, words: Mapping[str, int | float]) -> OwnRules | None:
@@ -49,7 +51,7 @@ class OwnRules:
         hash_, indexed, asks, parts, values = (
             int(words[f"rules_{name}"]) for name in ("hash", "indexed", "asks", "parts", "values")
         )
-        return cls(hash_, bool(indexed), bool(asks), parts, values)
+        return cls(hash_, bool(indexed), bool(asks), parts, values, Limits.from_words(words))
 
 
 @dataclass(frozen=True)

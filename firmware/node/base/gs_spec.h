@@ -116,6 +116,11 @@
 #define GS_DRIFT_SAMPLES_MAX 384u
 #define GS_SENSITIVITY_PERCENT_MIN 25u
 #define GS_SENSITIVITY_PERCENT_MAX 200u
+#define GS_ARRAYS_HEADER_BYTES 8u
+#define GS_WHOLE_HEADER_BYTES 9u
+#define GS_ARRAY_RANK_MAX 8u
+#define GS_ARRAY_BOUND_WORDS 11u
+#define GS_ARRAYS_BYTES_MAX 0x4000000u
 
 /* Random streams (SPEC.md 2.3). */
 #define GS_STREAM_INIT 1u
@@ -180,6 +185,12 @@
 #define GS_CODING_MASK 3u
 #define GS_CODING_RICE 4u
 #define GS_CODING_SLICE 5u
+#define GS_CODING_ARRAYS 6u
+
+/* What an array of a message holds (SPEC.md 10.8). */
+#define GS_ELEMENT_FLOAT 0u
+#define GS_ELEMENT_WHOLE 1u
+#define GS_ELEMENT_BOOL 2u
 
 /* Sharing policies (SPEC.md 6). */
 #define GS_POLICY_GIST 0u
@@ -523,6 +534,7 @@
 #define GS_BLOCK_ADDRESSED 1380204871u
 #define GS_BLOCK_QUANTITY 1498698055u
 #define GS_BLOCK_FINE 1313424967u
+#define GS_BLOCK_ARRAYS 1381122375u
 /* clang-format off */
 #define GS_EACH_BLOCK(X) \
     X(FLEET, fleet) \
@@ -562,7 +574,8 @@
     X(SAMPLES, samples) \
     X(ADDRESSED, addressed) \
     X(QUANTITY, quantity) \
-    X(FINE, fine)
+    X(FINE, fine) \
+    X(ARRAYS, arrays)
 /* clang-format on */
 
 /* What a model is trained for: its targets, loss and score (SPEC.md 3.5). */
@@ -836,7 +849,7 @@ enum {
     X(PARTS, 7, "the part's number is beyond `parts`") \
     X(MESSAGE, 8, "there is no such message; read only those below self.messages") \
     X(LAYER, 9, "there is no such layer; name only those below self.layers") \
-    X(SHORT, 10, "the array is shorter than the model; declare it with the size `parameters`") \
+    X(SHORT, 10, "the array is shorter than the model; to send any array, write a `merge` that uses only `message`") \
     X(VALUE, 11, "packs a value that is NaN or infinite") \
     X(WEIGHT, 12, "leaves a weight that is NaN or infinite") \
     X(GRADIENT, 13, "leaves NaN in the gradient or in the weights") \
@@ -846,6 +859,8 @@ enum {
     X(RANGE, 17, "a number does not fit its type; compute with floats, or wrap it with a mask such as & 0xFFFFFFFF") \
     X(ZERO, 18, "divides by zero; test the divisor first") \
     X(WHOLE, 20, "`pack` would send only the first of the `parts`; use pack_part, or remove `parts`") \
-    X(GAPS, 21, "packs parts of both w and other arrays, so `message` cannot fill their gaps; use `read` instead")
+    X(GAPS, 21, "packs parts of both w and other arrays, so `message` cannot fill their gaps; use `read` instead") \
+    X(BOUND, 22, "the message is larger than planned; in a draft, let largest_part return its number of values") \
+    X(ARRAYS, 23, "the message holds other arrays than one model; read it with `message`")
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "../gs_lend.h"
 #include "../gs_lender.h"
+#include "../rules/gs_array_message.h"
 #include "../rules/gs_own_rules.h"
 
 /* The place of a waiting message in the ring. */
@@ -184,9 +185,18 @@ static bool is_lent_small(const gs_config_t *config, const gs_segment_t *segment
     return gs_reader_is_small(config, segment, (uint32_t)(8 * values_bytes / config->bits));
 }
 
+static bool has_arrays(const gs_config_t *config, const uint8_t *payload, size_t len)
+{
+    return gs_rules_are_policy(config) && gs_array_message_is(payload, len);
+}
+
 bool gs_lend_is_small(const gs_node_t *node, const uint8_t *payload, size_t len)
 {
     gs_segment_t segment;
+    if (has_arrays(&node->config, payload, len)) {
+        bool acceptable;
+        return !gs_array_message_check(&node->config, payload, len, &acceptable) && acceptable;
+    }
     if (gs_config_has_slices(&node->config)) {
         return gs_reader_are_slices_small(node, payload, len);
     }
@@ -202,7 +212,12 @@ static gs_err_t check_message(const gs_node_t *node, const uint8_t *payload, siz
     gs_walk_t walk;
     gs_run_t run;
     uint32_t count = 0;
-    if (len > node->place_bytes || gs_segment_parse(node, payload, len, &segment)) {
+    if (has_arrays(config, payload, len)) {
+        *acceptable = node->lending && node->is_small;
+        return *acceptable ? GS_OK : gs_array_message_check(config, payload, len, acceptable);
+    }
+    /* A class whose messages are never one model has no values. */
+    if (len > node->place_bytes || !node->facts.values || gs_segment_parse(node, payload, len, &segment)) {
         return GS_ERR_MALFORMED;
     }
     const size_t values_bytes = len - GS_SEGMENT_HEADER_BYTES - segment.index_bytes;
@@ -403,7 +418,6 @@ void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment)
     }
 }
 
-#if GS_LANES > 1
 const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len)
 {
     const uint32_t place = place_of(node, number);
@@ -411,6 +425,7 @@ const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t 
     return bytes_or_lent(node, place);
 }
 
+#if GS_LANES > 1
 const bool *gs_fifo_checklist(const gs_node_t *node, uint32_t number)
 {
     const gs_lender_checklist_t *checklist = open_checklist(node, place_of(node, number));

@@ -44,10 +44,10 @@ void gs_fifo_get(const gs_node_t *node, uint32_t number, gs_segment_t *segment);
 /* Take one of its slices apart; returns false if that has not arrived. */
 bool gs_fifo_get_slice(const gs_node_t *node, uint32_t number, uint32_t fragment, gs_segment_t *slice);
 
-#if GS_LANES > 1
 /* Return that message's bytes, and set *len to their number. */
 const uint8_t *gs_fifo_message(const gs_node_t *node, uint32_t number, uint32_t *len);
 
+#if GS_LANES > 1
 /* If those bytes are lent and include slices that have not arrived, return for each slice whether it has; otherwise NULL. */
 const bool *gs_fifo_checklist(const gs_node_t *node, uint32_t number);
 

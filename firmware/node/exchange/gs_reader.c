@@ -204,6 +204,12 @@ static float add_squares_of(const gs_config_t *config, const gs_segment_t *segme
     return squares;
 }
 
+bool gs_reader_is_within_norm(const gs_config_t *config, const gs_segment_t *segment, uint32_t count)
+{
+    return gs_reader_is_small(config, segment, count) ||
+           gs_sqrtf(add_squares_of(config, segment, count, 0.0f)) <= config->max_norm;
+}
+
 /* The sum of the squares of all values but the statistics, or NaN if one of those is not finite. */
 static float squares_of_weights(const gs_node_t *node, gs_reader_t *reader)
 {

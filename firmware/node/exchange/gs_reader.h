@@ -57,7 +57,10 @@ bool gs_reader_accepts(const gs_node_t *node, const uint8_t *message, size_t len
 /* Whether the norm of the first `count` values of a whole SEGMENT is surely within the bound. */
 bool gs_reader_is_small(const gs_config_t *config, const gs_segment_t *segment, uint32_t count);
 
-/* The same of the slices of a message. */
+/* Whether it is, as SPEC.md 6.8 computes it. */
+bool gs_reader_is_within_norm(const gs_config_t *config, const gs_segment_t *segment, uint32_t count);
+
+/* Whether the norm of a message's slices is surely within the bound. */
 bool gs_reader_are_slices_small(const gs_node_t *node, const uint8_t *message, size_t len);
 
 /* Whether a weight field is usable. */

@@ -76,6 +76,9 @@ static void rules_facts(const gs_config_t *config, gs_facts_t *facts)
     facts->values = rules->values;
     facts->index_bytes = rules->indexed ? gs_index_bytes_max(config->model.parameters) : 0;
     facts->pull_bytes = rules->asks ? 2 + 2 * (size_t)rules->parts : 0;
+    size_t bytes;
+    const uint8_t *arrays = gs_config_block(config, GS_BLOCK_ARRAYS, &bytes);
+    facts->message_bytes = arrays ? gs_load_u32(arrays) : 0;
 }
 
 static void epidemic_facts(const gs_config_t *config, gs_facts_t *facts)
@@ -149,7 +152,8 @@ gs_facts_t gs_policy_facts(const gs_config_t *config)
     const size_t segment = gs_config_has_slices(config) ? gs_slice_message_bytes(config, &facts)
                                                         : GS_SEGMENT_HEADER_BYTES + facts.index_bytes +
                                                               gs_quant_bytes(facts.values, config->bits);
-    facts.message_bytes = segment > facts.pull_bytes ? segment : facts.pull_bytes;
+    const size_t other = facts.message_bytes > facts.pull_bytes ? facts.message_bytes : facts.pull_bytes;
+    facts.message_bytes = segment > other ? segment : other;
     const size_t noted_bytes = facts.pull_bytes ? gs_pull_bytes(config, facts.parts) : 0;
     facts.rules_at = (facts.memory_bytes + noted_bytes + 7) / 8 * 8;
     facts.memory_bytes = facts.rules_at + gs_rules_scratch_bytes(config);

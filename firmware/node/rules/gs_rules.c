@@ -113,7 +113,9 @@ bool gs_rules_fit(const gs_node_t *node)
     if (!gs_rules_exist(&node->config)) {
         return !wanted->hash;
     }
+    size_t array_bytes;
     if (!rules || rules->hash != wanted->hash ||
+        (gs_config_block(&node->config, GS_BLOCK_ARRAYS, &array_bytes) && !rules->policy.merge) ||
         (node->config.policy == GS_POLICY_RULES) != (rules->policy.name != NULL) ||
         (node->config.lr_policy == GS_LR_RULES) != (rules->schedule.name != NULL) ||
         (rules->schedule.see_gradient && (!node->gradient || !node->start)) ||

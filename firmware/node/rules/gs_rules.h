@@ -17,6 +17,17 @@ enum { GS_RULES_FAULTS(GS_RULES_FAULT_MEMBER) };
 /* cffi: begin */
 struct gs_outputs; /* the core's */
 
+/* How the elements of an array are stored. */
+enum { GS_RULES_U32, GS_RULES_I32, GS_RULES_I64, GS_RULES_F32, GS_RULES_BOOL };
+
+/* An array to be packed, row by row and without gaps. A single number has the rank 0. */
+typedef struct {
+    void *items;
+    uint32_t type;
+    uint32_t rank;
+    const uint32_t *shape;
+} gs_rules_array_t;
+
 /* A node as one class of its rules sees it, during one call. */
 typedef struct {
     uint32_t peers;
@@ -86,6 +97,10 @@ uint32_t gs_rules_pack_from(gs_rules_node_t *node, uint32_t part, float weight, 
 uint32_t gs_rules_pack_units_from(gs_rules_node_t *node, uint32_t part, uint32_t first, uint32_t end, float weight,
                                   float *values, uint32_t len, const char *where);
 
+/* Pack any arrays. Their floats become what a receiver will read, and nothing else is written. */
+uint32_t gs_rules_pack_arrays(gs_rules_node_t *node, float weight, const gs_rules_array_t *arrays, uint32_t count,
+                              const char *where);
+
 /* Send what was packed last to the peer at a place of the list; nothing for an empty part. */
 void gs_rules_send(gs_rules_node_t *node, uint32_t place, uint32_t packed, const char *where);
 
@@ -116,6 +131,16 @@ float gs_rules_validate(gs_rules_node_t *node, const char *where);
    its sender. */
 float gs_rules_read(gs_rules_node_t *node, uint32_t message, float *out, uint32_t len, const char *where);
 uint32_t gs_rules_sender(gs_rules_node_t *node, uint32_t message, const char *where);
+/* In `merge`, for a class that packs arrays: the number of arrays in a waiting message; the kind of element of one,
+   GS_ELEMENT_..., its rank, and the length of an axis. A message of the model counts as one vector of floats. */
+uint32_t gs_rules_array_count(gs_rules_node_t *node, uint32_t message, const char *where);
+uint32_t gs_rules_array_element(gs_rules_node_t *node, uint32_t message, uint32_t position, const char *where);
+uint32_t gs_rules_array_rank(gs_rules_node_t *node, uint32_t message, uint32_t position, const char *where);
+uint32_t gs_rules_array_length(gs_rules_node_t *node, uint32_t message, uint32_t position, uint32_t axis,
+                               const char *where);
+/* Write that array to out[len], whose elements are stored as `type`. It takes a step for each element. */
+void gs_rules_read_array(gs_rules_node_t *node, uint32_t message, uint32_t position, void *out, uint32_t len,
+                         uint32_t type, const char *where);
 /* In `merge`: the weight field of a waiting message. */
 float gs_rules_field(gs_rules_node_t *node, uint32_t message, const char *where);
 /* In `merge`: the share of its part that a waiting message holds, or of all parameters if the class packs units. */

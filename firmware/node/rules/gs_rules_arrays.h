@@ -153,7 +153,7 @@ static inline void gs_rules_argsort(uint32_t *indices, uint32_t stride, const vo
 typedef struct {
     void *items;
     uint32_t stride;
-    enum { GS_RULES_U32, GS_RULES_I32, GS_RULES_I64, GS_RULES_F32 } type;
+    uint32_t type; /* GS_RULES_U32 and so on */
 } gs_rules_line_t;
 
 /* A whole number of a line, or one that orders its floats. */

@@ -1,5 +1,6 @@
-/* How an author's rules pack the weights, or an array of their own (SPEC.md 14.5). */
+/* How an author's rules pack the weights, or arrays of their own (SPEC.md 14.5). */
 #include "../methods/gs_rank.h"
+#include "gs_array_message.h"
 #include "gs_rules_internal.h"
 
 static uint32_t packed(const gs_node_t *node, size_t bytes)
@@ -113,4 +114,29 @@ uint32_t gs_rules_pack_units_from(gs_rules_node_t *view, uint32_t number, uint32
                                   float *values, uint32_t len, const char *where)
 {
     return pack_values(view, ranked_part(view, number, first, end, weight, where), values, len, where);
+}
+
+uint32_t gs_rules_pack_arrays(gs_rules_node_t *view, float weight, const gs_rules_array_t *arrays, uint32_t count,
+                              const char *where)
+{
+    gs_node_t *node = view->node;
+    if (count == 1 && arrays->type == GS_RULES_F32 && arrays->rank == 1 && arrays->shape[0] == view->parameters &&
+        node->config.rules.values == view->parameters) {
+        return gs_rules_pack_from(view, 0, weight, arrays->items, view->parameters, where);
+    }
+    for (const gs_rules_array_t *array = arrays; !view->failed_at && array < arrays + count; ++array) {
+        if (array->type == GS_RULES_F32 &&
+            greatest_magnitude(array->items, array->items, gs_array_message_size(array)) >= INFINITY_BITS) {
+            gs_rules_fail(view, GS_RULES_FAULT_VALUE, where);
+        }
+    }
+    if (view->failed_at) {
+        return 0;
+    }
+    const bool lies = view->lies && !class_of(node, 0)->tells_lies;
+    const size_t bytes = gs_array_message_encode(node, told(weight), arrays, count, lies);
+    if (!bytes) {
+        gs_rules_fail(view, GS_RULES_FAULT_BOUND, where);
+    }
+    return packed(node, bytes);
 }

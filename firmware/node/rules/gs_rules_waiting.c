@@ -1,5 +1,6 @@
 /* An author's own merge, and the messages that it reads (SPEC.md 14.1, 14.5). */
 #include "../exchange/gs_fifo.h"
+#include "gs_array_message.h"
 #include "gs_rules_internal.h"
 
 /* The place of a waiting message's sender among the peers and sources, or their number if it is not among them. */
@@ -71,12 +72,25 @@ uint32_t gs_rules_sender(gs_rules_node_t *view, uint32_t message, const char *wh
     return is_message(view, message, where) ? place_of_sender(view->node, message) : 0;
 }
 
+/* Return the bytes of a waiting message if it holds arrays, and NULL if it holds coordinates of the model. */
+static const uint8_t *arrays_of(const gs_node_t *node, uint32_t message, uint32_t *len)
+{
+    const uint8_t *bytes = gs_fifo_message(node, message, len);
+    return !gs_config_has_slices(&node->config) && gs_array_message_is(bytes, *len) ? bytes : NULL;
+}
+
 float gs_rules_field(gs_rules_node_t *view, uint32_t message, const char *where)
 {
-    gs_segment_t segment = {0};
-    if (is_message(view, message, where)) {
-        gs_fifo_get(view->node, message, &segment);
+    if (!is_message(view, message, where)) {
+        return 0.0f;
     }
+    uint32_t len;
+    const uint8_t *arrays = arrays_of(view->node, message, &len);
+    if (arrays) {
+        return gs_load_f32(arrays + 4);
+    }
+    gs_segment_t segment = {0};
+    gs_fifo_get(view->node, message, &segment);
     return segment.weight;
 }
 
@@ -85,6 +99,10 @@ float gs_rules_arrived(gs_rules_node_t *view, uint32_t message, const char *wher
     const gs_node_t *node = view->node;
     if (!is_message(view, message, where)) {
         return 0.0f;
+    }
+    uint32_t len;
+    if (arrays_of(node, message, &len)) {
+        return 1.0f;
     }
     gs_reader_t reader;
     gs_run_t run;
@@ -105,8 +123,11 @@ float gs_rules_arrived(gs_rules_node_t *view, uint32_t message, const char *wher
 float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_t len, const char *where)
 {
     const gs_node_t *node = view->node;
-    if (!is_message(view, message, where) || !holds_model(view, len, where) ||
-        !gs_rules_take(view, view->parameters, where)) {
+    uint32_t bytes;
+    if (is_message(view, message, where) && arrays_of(node, message, &bytes)) {
+        gs_rules_fail(view, GS_RULES_FAULT_ARRAYS, where);
+    }
+    if (!holds_model(view, len, where) || !gs_rules_take(view, view->parameters, where)) {
         return 0.0f;
     }
 #if GS_LANES > 1
@@ -139,4 +160,66 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
         }
     }
     return reader.segment.weight;
+}
+
+/* --- messages of arrays ----------------------------------------------------------------------------------------- */
+
+/* Find an array of a waiting message. That of a model has no body, and after a fault all is zero. */
+static gs_sent_array_t waiting_array(gs_rules_node_t *view, uint32_t message, uint32_t position, const char *where)
+{
+    gs_sent_array_t sent = {0};
+    if (!is_message(view, message, where)) {
+        return sent;
+    }
+    uint32_t len;
+    const uint8_t *arrays = arrays_of(view->node, message, &len);
+    if (!arrays && position == 0) {
+        const uint8_t *shape = (const uint8_t *)&view->parameters;
+        sent = (gs_sent_array_t){.element = GS_ELEMENT_FLOAT, .rank = 1, .size = view->parameters, .shape = shape};
+    } else if (!arrays || !gs_array_message_find(arrays, len, position, &sent)) {
+        gs_rules_fail(view, GS_RULES_FAULT_INDEX, where);
+    }
+    return sent;
+}
+
+uint32_t gs_rules_array_count(gs_rules_node_t *view, uint32_t message, const char *where)
+{
+    uint32_t len;
+    const uint8_t *arrays = is_message(view, message, where) ? arrays_of(view->node, message, &len) : NULL;
+    return arrays ? gs_load_u16(arrays + 2) : 1;
+}
+
+uint32_t gs_rules_array_element(gs_rules_node_t *view, uint32_t message, uint32_t position, const char *where)
+{
+    return waiting_array(view, message, position, where).element;
+}
+
+uint32_t gs_rules_array_rank(gs_rules_node_t *view, uint32_t message, uint32_t position, const char *where)
+{
+    return waiting_array(view, message, position, where).rank;
+}
+
+uint32_t gs_rules_array_length(gs_rules_node_t *view, uint32_t message, uint32_t position, uint32_t axis,
+                               const char *where)
+{
+    const gs_sent_array_t sent = waiting_array(view, message, position, where);
+    return axis < sent.rank ? gs_load_u32(sent.shape + 4 * axis) : 0;
+}
+
+void gs_rules_read_array(gs_rules_node_t *view, uint32_t message, uint32_t position, void *out, uint32_t len,
+                         uint32_t type, const char *where)
+{
+    const gs_sent_array_t sent = waiting_array(view, message, position, where);
+    if (!view->failed_at && (sent.size > len || sent.element != gs_array_message_element(type))) {
+        gs_rules_fail(view, GS_RULES_FAULT_SHAPE, where);
+    }
+    if (view->failed_at) {
+        return;
+    }
+    if (!sent.body) {
+        (void)gs_rules_read(view, message, out, len, where);
+    } else if (gs_rules_take(view, sent.size, where) &&
+               !gs_array_message_decode(&((const gs_node_t *)view->node)->config, &sent, out, type)) {
+        gs_rules_fail(view, GS_RULES_FAULT_RANGE, where);
+    }
 }

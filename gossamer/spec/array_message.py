@@ -1,0 +1,166 @@
+"""Write and read the SEGMENT that carries a rule class's own arrays, and hold its bounds (SPEC.md 10.8)."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.spec import fmath, quant
+from gossamer.spec.constants import ARRAY_RANK_MAX, ARRAYS_HEADER_BYTES, WHOLE_HEADER_BYTES, Coding, Element
+from gossamer.spec.errors import MalformedError
+from gossamer.spec.nn import ordered_sum
+
+Array = NDArray[Any]
+
+DTYPES: Final[dict[int, Any]] = {Element.FLOAT: np.float32, Element.WHOLE: np.int64, Element.BOOL: np.bool_}
+_HEADER: Final = struct.Struct("<BBHf")
+_WHOLE: Final = struct.Struct("<qB")
+_LIMITS: Final = struct.Struct("<II")
+_BOUND: Final = struct.Struct("<7Iqq")
+_BY_GAPS: Final = 0x80
+_SCALE_BYTES: Final = 4
+_COUNT_MAX: Final = 65535
+
+
+def element_of(array: Array) -> Element:
+    """Return the kind of element that an array of numbers travels as."""
+    return {"f": Element.FLOAT, "b": Element.BOOL}.get(array.dtype.kind, Element.WHOLE)
+
+
+class Bound(NamedTuple):
+    """What one array of a class's messages can be. `low` and `high` limit whole numbers."""
+
+    element: int
+    rank: int
+    size: int
+    least_rows: int
+    most_rows: int
+    least_columns: int
+    most_columns: int
+    low: int
+    high: int
+
+    def allows(self, array: Array) -> bool:
+        """Tell whether an array keeps to the bound."""
+        axes = (self.least_rows, self.most_rows), (self.least_columns, self.most_columns)
+        if (element_of(array), array.ndim) != (self.element, self.rank) or array.size > self.size:
+            return False
+        if self.element == Element.WHOLE and array.size and not self.low <= array.min() <= array.max() <= self.high:
+            return False
+        return all(least <= length <= most for length, (least, most) in zip(array.shape, axes, strict=False))
+
+    def most_bytes(self, bits: int) -> int:
+        """Return the bytes of the longest such array."""
+        if self.element == Element.FLOAT:
+            body_bytes = _SCALE_BYTES + quant.packed_bytes(self.size, bits if self.rank else 32)
+        else:
+            body_bytes = WHOLE_HEADER_BYTES + quant.packed_bytes(self.size, (self.high - self.low).bit_length())
+        return 2 + 4 * self.rank + 4 + body_bytes
+
+
+class Limits(NamedTuple):
+    """The block ARRAYS: the bytes of the longest message, and a bound for each array. Without bounds, any may come."""
+
+    most_bytes: int
+    bounds: tuple[Bound, ...] = ()
+
+    @classmethod
+    def of(cls, bounds: Sequence[Bound], bits: int) -> Self:
+        """Return the limits of messages with these arrays."""
+        return cls(ARRAYS_HEADER_BYTES + sum(bound.most_bytes(bits) for bound in bounds), tuple(bounds))
+
+    def allows(self, arrays: Sequence[Array], payload_bytes: int) -> bool:
+        """Tell whether a receiver has room for a message of these arrays."""
+        if payload_bytes > self.most_bytes or not 1 <= len(arrays) <= _COUNT_MAX:
+            return False
+        if not self.bounds:
+            return all(one.ndim <= ARRAY_RANK_MAX and one.size // 8 < self.most_bytes for one in arrays)
+        return len(arrays) == len(self.bounds) and all(map(Bound.allows, self.bounds, arrays, strict=True))
+
+    def words(self) -> dict[str, int]:
+        """Return the entries that stand for the block in an image's config."""
+        return {"arrays_bytes": self.most_bytes} | {
+            f"arrays_{position}_{name}": int(value)
+            for position, bound in enumerate(self.bounds)
+            for name, value in bound._asdict().items()
+        }
+
+    @classmethod
+    def from_words(cls, words: Mapping[str, int | float]) -> Self | None:
+        """Read those entries, if they are there."""
+        if "arrays_bytes" not in words:
+            return None
+        bounds: list[Bound] = []
+        while f"arrays_{len(bounds)}_element" in words:
+            bounds.append(Bound(*(int(words[f"arrays_{len(bounds)}_{name}"]) for name in Bound._fields)))
+        return cls(int(words["arrays_bytes"]), tuple(bounds))
+
+    def block(self) -> bytes:
+        """Return the contents of the block."""
+        return _LIMITS.pack(self.most_bytes, len(self.bounds)) + b"".join(_BOUND.pack(*one) for one in self.bounds)
+
+    @classmethod
+    def from_block(cls, contents: bytes) -> Self:
+        """Read the block. Raises MalformedError."""
+        most_bytes, count = _LIMITS.unpack_from(contents.ljust(_LIMITS.size))
+        if len(contents) != _LIMITS.size + count * _BOUND.size:
+            raise MalformedError("the image's block ARRAYS does not hold a length and a bound for each array")
+        return cls(most_bytes, tuple(map(Bound._make, _BOUND.iter_unpack(contents[_LIMITS.size :]))))
+
+
+class Encoded(NamedTuple):
+    """A message's payload, and the arrays that a receiver reads from it."""
+
+    payload: bytes
+    arrays: tuple[Array, ...]
+
+
+def encode(field: np.float32, arrays: Sequence[Array], bits: int) -> Encoded:
+    """Return the message of some arrays of float32, whole numbers or booleans."""
+    pieces, received = [_HEADER.pack(Coding.ARRAYS, bits, len(arrays), field)], []
+    for array in arrays:
+        element = element_of(array)
+        values = array.astype(DTYPES[element]).reshape(-1)
+        if element == Element.FLOAT:
+            width = bits if array.ndim else 32
+            scale = np.float32(quant.scale_of(values, width))
+            fields = quant.quantize(values, scale, width)
+            body, values = scale.tobytes() + quant.pack(fields, width), quant.dequantize(fields, scale, width)
+        else:
+            body = _whole_body(values.astype(np.int64))
+        pieces += [struct.pack(f"<BB{array.ndim + 1}I", element, array.ndim, *array.shape, len(body)), body]
+        received.append(values.reshape(array.shape))
+    return Encoded(b"".join(pieces), tuple(received))
+
+
+def _whole_body(numbers: NDArray[np.int64]) -> bytes:
+    """Code each number's distance from the least, or if that is shorter the gaps between ascending numbers."""
+    count = len(numbers)
+    low, high = (int(numbers.min()), int(numbers.max())) if count else (0, 0)
+    distances, bits = numbers.view(np.uint64) - np.uint64(low % 2**64), (high - low).bit_length()
+    if count and (numbers[1:] >= numbers[:-1]).all():
+        gaps, low_bits = np.diff(distances, prepend=np.uint64(0)), max(0, bits - count.bit_length())
+        lengths = (gaps >> np.uint64(low_bits)).astype(np.int64) + 1 + low_bits
+        if (ends := np.cumsum(lengths))[-1] < count * bits:
+            stream = np.ones(ends[-1], np.uint8)
+            stream[ends - low_bits - 1] = 0
+            stream[ends[:, None] - low_bits + np.arange(low_bits)] = _low_bits(gaps, low_bits)
+            return _WHOLE.pack(low, low_bits | _BY_GAPS) + np.packbits(stream, bitorder="little").tobytes()
+    return _WHOLE.pack(low, bits) + np.packbits(_low_bits(distances, bits), bitorder="little").tobytes()
+
+
+def _low_bits(numbers: NDArray[np.uint64], bits: int) -> NDArray[np.uint8]:
+    return np.unpackbits(numbers.astype("<u8").view(np.uint8).reshape(-1, 8), axis=1, bitorder="little")[:, :bits]
+
+
+def is_rejected(field: np.float32, arrays: Sequence[Array], max_norm: np.float32) -> bool:
+    """Tell whether a receiver rejects the arrays that it has read (SPEC.md 6.8)."""
+    floats = [one for one in arrays if one.dtype.kind == "f" and one.size]
+    with np.errstate(all="ignore"):
+        norms = [fmath.sqrt(ordered_sum((one * one).reshape(-1))) for one in floats if one.ndim]
+    is_finite = np.isfinite(field) and all(np.isfinite(one).all() for one in floats)
+    return not (is_finite and all(norm <= max_norm for norm in norms))
