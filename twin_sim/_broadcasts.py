@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import numpy as np
 
 from gossamer.spec.nn import I64
@@ -22,11 +24,14 @@ def broadcast(messages: Messages, contents: I64, neighbours: Peers) -> tuple[Mes
     return Messages(src[rows], dst, messages.part[rows]), rows
 
 
-def contents_of(parts: Parts, columns: I64, numbers: I64) -> I64:
-    """Number the messages that rules packed as these parts and columns, [M] each, so that equal ones count as one."""
-    found: dict[tuple[int, bytes, bytes, bytes], int] = {}
+def contents_of(parts: Parts, columns: I64, numbers: Sequence[int | bytes]) -> I64:
+    """Number the messages that rules packed as these parts and columns, [M] each, so that equal ones count as one.
+
+    A message of arrays has its payload in the place of a part's number.
+    """
+    found: dict[tuple[int | bytes, bytes, bytes, bytes], int] = {}
     contents = []
-    for column, number in zip(columns.tolist(), numbers.tolist(), strict=True):
+    for column, number in zip(columns.tolist(), numbers, strict=True):
         covers = parts.part[:, column] == 0
         key = number, covers.tobytes(), parts.values[covers, column].tobytes(), parts.weight[column].tobytes()
         contents.append(found.setdefault(key, len(found)))

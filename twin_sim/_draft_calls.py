@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
@@ -17,11 +17,17 @@ from gossamer.rules._drafts.runner import Runner
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE
 from gossamer.rules.author import F32, State
 from gossamer.rules.program import layers_of
-from gossamer.spec.constants import RULES_FAULTS
+from gossamer.spec.array_message import DTYPES, Array, element_of
+from gossamer.spec.constants import RULES_FAULTS, Element
 
 _FAULT_NAMES: Final = {number: name for name, (number, _) in RULES_FAULTS.items()}
 _MOST: Final = 2**32 - 1  # steps, and GS_RULES_LAST
 _AHEAD_VALUES: Final = 2**24  # of a node's messages
+_STORAGE: Final[dict[int, str]] = {
+    Element.FLOAT: "GS_RULES_F32",
+    Element.WHOLE: "GS_RULES_I64",
+    Element.BOOL: "GS_RULES_BOOL",
+}
 
 Schedule = Callable[[int, Callable[[], Any]], Any]  # runs a node's call, and returns its result
 
@@ -73,9 +79,33 @@ class _Core(Rules):
     def read(self, message: Any, out: F32) -> Any:
         return self._do("read", message, *self._floats(out))
 
-    def whole_message(self, message: int) -> F32:
-        self.read(message, values := np.empty(self.view.parameters, np.float32))
-        return values
+    def message(self, message: Any) -> Any:
+        """Return the arrays of a message that has no gaps."""
+        if not self._state.sends_arrays:
+            self.read(message, values := np.empty(self.view.parameters, np.float32))
+            return values
+        arrays = tuple(self._array(message, position) for position in range(self._do("array_count", message)))
+        return arrays if len(arrays) > 1 else arrays[0]
+
+    def _array(self, *which: int) -> Any:
+        element = self._do("array_element", *which)
+        shape = [self._do("array_length", *which, axis) for axis in range(self._do("array_rank", *which))]
+        array = np.empty(shape, DTYPES[element])
+        self._do("read_array", *which, self._ffi.from_buffer(array), array.size, getattr(self._lib, _STORAGE[element]))
+        return array[()]
+
+    def _pack_arrays(self, weight: np.float32, arrays: Sequence[Array]) -> Any:
+        ffi = self._ffi
+        members = [
+            (
+                ffi.from_buffer(one),
+                getattr(self._lib, _STORAGE[element_of(one)]),
+                one.ndim,
+                ffi.new("uint32_t[]", one.shape),
+            )
+            for one in arrays
+        ]
+        return self._do("pack_arrays", weight, ffi.new("gs_rules_array_t[]", members), len(arrays))
 
     def field(self, message: Any) -> Any:
         return self._do("field", message)
@@ -171,13 +201,14 @@ class DraftCalls:
         if runner is not None and core is not None and entry == "merge" and self._reads_ahead:
             core.view = view  # This thread decodes while the node before has its turn.
             count = min(view.messages, _AHEAD_VALUES // view.parameters)
-            runner.offer(core.whole_message(index) for index in range(count))
+            runner.offer(core.message(index) for index in range(count))
         result = self._schedule(view.id, partial(self._call, entry, view, given))
         return float(result or 0) if ENTRIES[entry].result == "f32" else None
 
     def _call(self, entry: str, view: Any, given: tuple[Any, ...]) -> Any:
         if view.id not in self._nodes:
-            state = State(self._seed, view.rng.stream, view.id, self._parts, 0, steps=2**62, layers=self._layers)
+            state = State(self._seed, view.rng.stream, view.id, self._parts, view.parameters, steps=2**62)
+            state.layers, state.sends_arrays = self._layers, self._draft.sends_arrays
             self._nodes[view.id] = self._draft.runner(self._values), _Node(self._ffi, self._lib, state)
         runner, core = self._nodes[view.id]
         core.view = view

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 import numpy as np
 
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules.author import U32
-from gossamer.spec import nn, quant
+from gossamer.rules.errors import RulesFaultError
+from gossamer.spec import array_message, nn, quant
 from gossamer.spec._slices import cut_slices
 from gossamer.spec.constants import Unit
 from gossamer.spec.nn import F32, I64, Dropout, Network
@@ -51,7 +52,7 @@ class NodeEngine:
     def received(self, values: F32, coordinates: slice | U32) -> F32:
         """Return what a receiver reads of some coordinates of an array [P] that the node packs."""
         if self.falsifies:
-            values = lie(self.settings, self.round, np.tile(values[:, None], self.settings.nodes))[:, self.number]
+            values = self._lie(values)
         if self.settings.independent_frames:
             assert self.settings.rules is not None
             units, parameters = Units(self.settings.model, Unit.PARAMETER), np.arange(len(values))[coordinates]
@@ -60,6 +61,27 @@ class NodeEngine:
         bits, plain = self.settings.bits, values[coordinates, None]
         scale = quant.scale_of(plain, bits)
         return quant.dequantize(quant.quantize(plain, scale, bits), scale, bits)[:, 0]
+
+    def encode(self, field: np.float32, arrays: Sequence[array_message.Array]) -> array_message.Encoded:
+        """Return the message of some arrays that the node packs. Raises RulesFaultError if it is too large."""
+        assert self.settings.rules is not None and self.settings.rules.arrays is not None
+        encoded = array_message.encode(field, self._falsified(arrays) if self.falsifies else arrays, self.settings.bits)
+        if not self.settings.rules.arrays.allows(arrays, len(encoded.payload)):
+            raise RulesFaultError("BOUND")
+        return encoded
+
+    def _falsified(self, arrays: Sequence[array_message.Array]) -> list[array_message.Array]:
+        """Return a liar's arrays. Their floats count as the coordinates of one vector; single numbers stay true."""
+        told, at = list(arrays), 0
+        floats = {position: one for position, one in enumerate(arrays) if one.dtype.kind == "f"}
+        values = self._lie(np.concatenate([np.zeros(0, np.float32), *(one.ravel() for one in floats.values())]))
+        for position, one in floats.items():
+            told[position] = values[at : at + one.size].reshape(one.shape) if one.ndim else one
+            at += one.size
+        return told
+
+    def _lie(self, values: F32) -> F32:
+        return lie(self.settings, self.round, np.tile(values[:, None], self.settings.nodes))[:, self.number]
 
     def compute(self) -> None:
         """Write the gradient of this step's batch anew, with the same dropout."""

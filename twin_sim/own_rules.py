@@ -18,6 +18,7 @@ from gossamer.place import Row
 from gossamer.rules import Node, Program, RulesFaultError
 from gossamer.rules._sharing import Policy, Round
 from gossamer.rules.author import Message, Packed
+from gossamer.spec.array_message import is_rejected
 from gossamer.spec.constants import CORE_ERRORS
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.merge import Arrivals
@@ -231,7 +232,7 @@ class OwnRules(Policy):
         """Let every node share; return what they send, and what they ask others for."""
         self._merging = np.zeros(len(state.degree), np.bool_)
         self._sources: list[I64] = []  # of the columns of what `share` packed, and of what `answer` did
-        self._have_zero_gaps: list[bool] = []  # the same columns
+        self._columns: list[Packed] = []  # the same columns
         sent = self._say(state, "share", state.sending)
         asked = [
             (number, int(state.peers[place, number]), part)
@@ -270,7 +271,8 @@ class OwnRules(Policy):
         messages = Messages(src, dst, np.zeros(len(src), np.int64))
         column, parts = place[at, src] if len(src) else src, join_parts([parts for _, parts in layers], len(state.w))
         if self._plans is not None and self._plans.broadcasts:
-            numbers = np.array([packed[number][depth].part for number, _, depth in sent], np.int64)
+            own = (packed[number][depth] for number, _, depth in sent)
+            numbers = [one.encoded.payload if one.encoded else one.part for one in own]
             messages, rows = broadcast(messages, contents_of(parts, column, numbers), self._plan.peers(state.number))
             column = column[rows]
         return Sent(messages, column, parts)
@@ -282,7 +284,7 @@ class OwnRules(Policy):
         part = np.full((len(state.w), len(who)), -1, np.int16)
         weight = np.empty(len(who), np.float32)
         messages = [packed[number][depth] for number in who]
-        self._have_zero_gaps += [message.has_zero_gaps for message in messages]
+        self._columns += messages
         plain = state.w.copy()
         for column, (number, message) in enumerate(zip(who, messages, strict=True)):
             weight[column] = message.weight
@@ -295,6 +297,10 @@ class OwnRules(Policy):
             if message.own and self._programs[-1].needs["tells_lies"]:
                 plain[:, column] = message.values
         parts = encode(settings, state.units, part, 1, plain, weight, self._rules.indexed)
+        for column, message in enumerate(messages):
+            if (encoded := message.encoded) is not None:
+                parts.payload_bytes[0, column] = len(encoded.payload)
+                parts.rejected[0, column] = is_rejected(message.weight, encoded.arrays, settings.max_norm)
         if residual is not None:
             rest = plain - parts.values
             residual[:, who] = np.where(part == 0, np.where(np.isfinite(rest), rest, np.float32(0)), residual[:, who])
@@ -331,13 +337,16 @@ class OwnRules(Policy):
             waiting = []
             for row in range(ends[number] + evicted[number], ends[number + 1]):
                 column, covers = arrivals.src[row], arrivals.covers(np.array([row]))[:, 0]
-                sender = _place(state, number, sources[column])
+                sender, packed = _place(state, number, sources[column]), self._columns[column]
+                field, values = arrivals.weight[row], arrivals.values[:, column]
+                if packed.encoded is not None:
+                    waiting.append(Message(sender, field, values, covers, arrays=packed.encoded.arrays))
+                    continue
                 lost = None if arrivals.lost is None or self._rules.indexed else arrivals.lost[:, row]
                 sent = covers if lost is None else covers | lost
                 whole = len(covers) if self._rules.indexed else np.count_nonzero(sent)
                 share = float(np.float32(np.count_nonzero(covers)) / np.float32(whole))
-                field, values = arrivals.weight[row], arrivals.values[:, column]
-                waiting.append(Message(sender, field, values, covers, lost, share, self._have_zero_gaps[column]))
+                waiting.append(Message(sender, field, values, covers, lost, share, packed.has_zero_gaps))
             self._call(self._sharing[number], number, "merge", waiting)
 
     def _weights(self, entry: str, nodes: I64, given: F32) -> F32:

@@ -12,6 +12,7 @@ from gossamer.cli._printing import print_table, warn
 from gossamer.experiment import Experiment, Profile, ranges
 from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
 from gossamer.experiment._rules_memory import RulesMemory, rules_memory, temporaries_hint
+from gossamer.experiment._rules_plan import array_limits
 from gossamer.job import Job
 from gossamer.runs import jobs
 from gossamer.runs._profiles import check_profiles, room_notes
@@ -61,7 +62,10 @@ def _describe_rules(experiment: Experiment, name: str) -> Iterator[str]:
     if table_bytes := sum(values.nbytes for values in program.read.tables.values()):
         memory += f"; its tables take {table_bytes:,} of flash"
     yield memory
-    if name == "policy":
+    if name == "policy" and plan.arrays and (limits := array_limits(experiment, plan)):
+        sizes = " + ".join(f"{bound.size:,}" for bound in plan.arrays)
+        yield f"  largest message: {sizes} values, up to {limits.most_bytes:,} bytes"
+    elif name == "policy":
         index_bytes = -(-count // 8) if program.indexed else 0
         size_bytes = SEGMENT_HEADER_BYTES + index_bytes + -(-plan.largest_part * experiment.policy.bits // 8)
         yield f"  largest message: {plan.largest_part:,} of {count:,} parameters, up to {size_bytes:,} bytes"

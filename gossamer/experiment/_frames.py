@@ -10,8 +10,10 @@ from gossamer.experiment._policies import PolicySection
 from gossamer.experiment._sections import LinkSection
 from gossamer.experiment._setup import Setup
 from gossamer.spec.constants import (
+    ARRAYS_BYTES_MAX,
     HEADER_BYTES,
     RICE_BITS_MAX,
+    SEAL_BYTES,
     SEGMENT_HEADER_BYTES,
     SLICE_HEADER_BYTES,
     SLICE_ROOM_MIN,
@@ -93,6 +95,11 @@ def _needs_whole_messages(experiment: Setup) -> str | None:
     if program is None or "merge" not in program.entries or "own values" not in program.uses:
         return None
     return None if program.indexed else program.name
+
+
+def longest_message_bytes(link: LinkSection) -> int:
+    """Return the length of the longest message of arrays that joined frames can carry."""
+    return min(ARRAYS_BYTES_MAX, _FRAGMENTS_MAX * (link.mtu_bytes - _overhead_bytes(link) - SEAL_BYTES))
 
 
 def _overhead_bytes(link: LinkSection) -> int:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from gossamer.experiment._assumptions import unmet_assumptions, unmet_requirements
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._frames import longest_message_bytes
 from gossamer.experiment._own_rules import TAGS, OwnRules
 from gossamer.experiment._rules_needs import (
     batch_bytes,
@@ -18,6 +19,7 @@ from gossamer.experiment._rules_needs import (
     unmet,
 )
 from gossamer.experiment._setup import Setup
+from gossamer.spec.array_message import Limits
 from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS
 
 if TYPE_CHECKING:
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 _EVERYBODY_MESSAGES: Final = 20  # senders in a round, where each node picks its receivers among all others
 _PLACES_MAX: Final = 65535
+_DRAFT_HEADER_BYTES: Final = 1024  # for the shapes and scales of a draft's arrays
 
 
 def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
@@ -43,6 +46,13 @@ def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
     )
 
 
+def array_limits(experiment: Setup, plan: Plan) -> Limits | None:
+    """Return what a message of the policy's own arrays may hold; None if all its messages are of the model."""
+    if plan.draft_values:
+        return Limits(min(4 * plan.draft_values + _DRAFT_HEADER_BYTES, longest_message_bytes(experiment.link)))
+    return Limits.of(plan.arrays, experiment.policy.bits) if plan.arrays else None
+
+
 def misplanned(experiment: Setup) -> Iterator[Finding]:
     """Find what classes need that no node can have: it depends on the whole experiment."""
     named = [name for name in TAGS if isinstance(getattr(experiment, name), OwnRules)]
@@ -55,8 +65,12 @@ def misplanned(experiment: Setup) -> Iterator[Finding]:
     peers_max = experiment.plan().peers_max
     for name in named:
         try:
-            program, parts = getattr(experiment, name).program, plan_of(experiment, name, peers_max).parts
-            problems = list(mispacked(program.read, parts, program.needs.get("has_zero_gaps", False)))
+            program, plan = getattr(experiment, name).program, plan_of(experiment, name, peers_max)
+            problems = list(mispacked(program.read, plan.parts, program.needs.get("has_zero_gaps", False)))
+            limits, most_bytes = array_limits(experiment, plan), longest_message_bytes(experiment.link)
+            if limits and limits.most_bytes > most_bytes:
+                what = f"{program.name} can pack {limits.most_bytes:,} bytes, but a message holds only {most_bytes:,}"
+                yield (name, TAGS[name]), what, "send shorter arrays, or raise link.mtu_bytes"
         except RulesError as error:
             problems = list(error.problems)
         for problem in problems:
@@ -141,7 +155,7 @@ def _most_messages(experiment: Setup, plan: Plan, peers_max: int) -> int:
 
 
 def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
-    """Return the words of `RULES_WORDS`; none without an author's rules."""
+    """Return the words of `RULES_WORDS` and of the block ARRAYS; none without an author's rules."""
     programs = [getattr(experiment, name).program for name in TAGS]
     if not any(programs):
         return {}
@@ -149,6 +163,7 @@ def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
 
     words = {**dict.fromkeys(RULES_WORDS, 0), "rules_parts": 1, "rules_hash": rules_hash(*programs)}
     options: list[int] = []
+    limits = None
     for name, program in zip(TAGS, programs, strict=True):
         if program is None:
             continue
@@ -159,9 +174,10 @@ def rules_words(experiment: Setup, peers_max: int) -> dict[str, int]:
         if name == "policy":
             words |= {"rules_indexed": program.indexed, "rules_asks": program.asks}
             words |= {"rules_parts": plan.parts, "rules_values": plan.largest_part}
+            limits = array_limits(experiment, plan)
             if program.needs["needs_senders"]:
                 fifo = experiment.policy.fifo or most_messages(experiment, peers_max)
                 words["rules_policy_kept"] += (fifo + 1) // 2 * 4
     assert len(options) <= RULES_OPTIONS_MAX
     words |= {f"rules_option{i}": word for i, word in enumerate(options)}
-    return {name: int(words[name]) for name in RULES_WORDS}
+    return {name: int(words[name]) for name in RULES_WORDS} | (limits.words() if limits else {})

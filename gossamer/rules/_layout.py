@@ -12,10 +12,15 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._checking.sends import sends_to_all, sparse_packs
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._table import BY_SAMPLE, PACKS
+from gossamer.rules._whole.ranges import carried_place
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
+from gossamer.spec.array_message import Bound
+from gossamer.spec.constants import Element
 
 WIDTHS: Final = {"u16": 2, "u32": 4, "i32": 4, "i64": 8, "f32": 4, "bool": 1}
 HOMES: Final = ("kept", "scratch")
+_WORD_MAX: Final = 2**32 - 1
+_PACKED: Final = tree.Array | tree.Carried
 
 
 def option_places(read: ReadClass) -> dict[str, int]:
@@ -72,13 +77,26 @@ def temporary_bytes(read: ReadClass, known: Mapping[str, int]) -> int:
     return sum((count(size, known) * WIDTHS[element] + 3) // 4 * 4 for element, size in read.pools.items())
 
 
+def message_bounds(read: ReadClass, known: Mapping[str, int]) -> Iterator[Bound]:
+    """Yield a bound for each array of a class's messages, unless they are all of the model."""
+    for position, (form, sent) in enumerate(zip(read.contents or (), read.sent, strict=False)):
+        assert read.ranges
+        lengths = [0] * 4  # the least and the greatest of each axis
+        for axis, (fixed, bound) in enumerate(zip(sent.are_fixed, sent.lengths, strict=True)):
+            most = min(count(bound, known), _WORD_MAX)
+            lengths[2 * axis : 2 * axis + 2] = most if fixed else 0, most
+        element = {"f32": Element.FLOAT, "u32": Element.WHOLE, "bool": Element.BOOL}[form.element]
+        span = read.ranges.stored(carried_place(position)) if element is Element.WHOLE else (0, 1)
+        yield Bound(element, form.rank, min(count(sent.size, known), _WORD_MAX), *lengths, *span)
+
+
 def uses(read: ReadClass) -> frozenset[str]:
     """Return the node's facts, arrays and verbs that a class names, and also "own values" and "set samples"."""
     found = set()
     for piece in (piece for method in read.methods for piece in tree.inside(method)):
         if isinstance(piece, tree.Fact | tree.Verb) or (isinstance(piece, tree.Array) and piece.home == "node"):
             found.add(piece.name)
-        if isinstance(piece, tree.Verb) and piece.name in PACKS and isinstance(piece.arguments[-1], tree.Array):
+        if isinstance(piece, tree.Verb) and piece.name in PACKS and isinstance(piece.arguments[-1], _PACKED):
             found.add("own values")
         if _sets_samples(piece):
             found.add("set samples")

@@ -24,7 +24,8 @@ An operation's name says what its operands and `detail` are:
 | `same` | an array | NOT_EMPTY, or None |
 | `transpose`, `nonzero` | an array | |
 | `store`, `result` | an array that needs memory of its own; one that a helper returns | |
-| `message`, `call` | a message's number; a call of a helper that returns an array | |
+| `message` | a message's number | the position among its arrays, or None if it has only one |
+| `call` | a call of a helper that returns an array | |
 | `results` | the values that a helper returns to an `Unpack` | |
 | `returned` | | the position among those values |
 """

@@ -115,6 +115,7 @@ VERBS: Final[dict[str, Deed]] = {
     "send_all": Deed("none", ((),)),
 }
 PACKS: Final = ("pack", "pack_part", "pack_units")
+OF_MODELS: Final = frozenset({"read", "pack_part", "pack_units"})  # With these, every message is of the model.
 KEYED: Final = ("draw", "common_draw")  # They take any whole numbers, modulo 2^32.
 OF_DRAWS: Final = ("below", "unit")  # So do these, as their first argument.
 COSTLY: Final = ("read", "message", "compute", "backward", "validate", "common_draw")  # They may take steps.
@@ -128,8 +129,8 @@ YIELDING: Final = _ANYWHERE | {
 }
 
 # Verbs that change nothing that rules can see; the others need a statement of their own.
-# `common_draw` is quiet too, unless it is given an array.
-QUIET: Final = _ANYWHERE - {"common_draw"} | {"draw", "asked", "sender", "arrived", "field"}
+# `common_draw` is quiet too, unless it is given an array. `array_length` is part of a lowered `message`.
+QUIET: Final = _ANYWHERE - {"common_draw"} | {"draw", "asked", "sender", "arrived", "field", "array_length"}
 
 _DRAWS: Final = frozenset({"draw", "next", "choose", "normal"})
 _SENDS: Final = frozenset({"pack", "pack_part", "send"})

@@ -305,6 +305,16 @@ class Sort(Piece):
 
 
 @dataclass(eq=False, repr=False)
+class Carried(Expr):
+    """The array at a `position` of a message, as an argument of `pack` or `message`. A number has no `shape`."""
+
+    array: Array
+    shape: tuple[Expr, ...]
+    position: int
+    storage: str = ""  # of its elements in C, once that is known
+
+
+@dataclass(eq=False, repr=False)
 class Checked(Call):
     """A function of gs_rules_math.h that can be a fault."""
 
@@ -327,6 +337,15 @@ class Temporary:
     text: str
     file: str
     line: int
+
+
+@dataclass(frozen=True)
+class SentArray:
+    """The bounds of one array of a class's messages: of its size, and of each length, which may be fixed."""
+
+    size: Expr
+    lengths: tuple[Expr, ...]
+    are_fixed: tuple[bool, ...]
 
 
 def stem(name: str) -> str:

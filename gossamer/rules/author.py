@@ -17,6 +17,7 @@ from gossamer.rules._common_draws import hash_key, normals
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.functions import log, sqrt, unit
 from gossamer.spec import rng
+from gossamer.spec.array_message import Array, Encoded
 from gossamer.spec.constants import CANONICAL_NAN, LOCAL_STEPS_MAX, RULES_STEPS, RULES_STEPS_EACH
 from gossamer.spec.topology import source_at
 
@@ -36,6 +37,7 @@ class Packed:
     values: F32 | None = None  # [P], as they were at that moment; None: the weights, which the class never changes
     own: bool = False  # whether they are an array that the class gave
     has_zero_gaps: bool = False  # whether that array is not `w`
+    encoded: Encoded | None = None  # of a message of arrays, which has no units
 
     def coordinates(self, parameters: int, parts: int) -> slice | U32:
         """Return the coordinates that it holds."""
@@ -58,6 +60,7 @@ class Message:
     lost: NDArray[np.bool_] | None = None
     arrived: float = 1.0
     has_zero_gaps: bool = False  # as it was packed
+    arrays: tuple[Array, ...] = ()  # what it holds instead, unless it is of the model
 
 
 class Engine(Protocol):
@@ -65,6 +68,9 @@ class Engine(Protocol):
 
     def received(self, values: F32, coordinates: slice | U32) -> F32:
         """Return what a receiver reads of some coordinates of an array [P] that the node packs."""
+
+    def encode(self, field: np.float32, arrays: Sequence[Array]) -> Encoded:
+        """Return the message of some arrays that the node packs. Raises RulesFaultError if it is too large."""
 
     def compute(self) -> None:
         """Write the gradient of this step's batch anew, and the outputs."""
@@ -111,6 +117,7 @@ class State:
     homes: dict[str, F32] = field(default_factory=dict, kw_only=True, compare=False, repr=False)  # the engine's arrays
     # What the C form of the class puts into the gaps of every message; None if it has no such limit.
     has_zero_gaps: bool | None = field(default=None, kw_only=True)
+    sends_arrays: bool = field(default=False, kw_only=True)  # whether a message can hold more than the model
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -198,7 +205,8 @@ class Rules:
     def largest_part(self) -> int:
         """Return the maximum number of values in a message. Override it to size the node's buffers.
 
-        It runs as ordinary Python on the PC, and can read the options, `parameters` and `peers_max`.
+        It runs as ordinary Python on the PC, and can read the options, `parameters` and `peers_max`. A translated class
+        that packs its own arrays with `pack` needs none, and a draft only if a message can exceed four models.
         """
         return -(-int(self.parameters) // self._state.parts)
 
@@ -306,19 +314,22 @@ class Rules:
         `pack_part` that were in a lost frame are set to the node's own weights.
         """
         found, count = _waiting(self, message), int(self.parameters)
-        if len(out) < count:
-            raise RulesFaultError("SHORT")
+        if found.arrays or len(out) < count:
+            raise RulesFaultError("ARRAYS" if found.arrays else "SHORT")
         _charge(self, "read")
         if found.lost is not None:
             np.copyto(out[:count], self.w, where=found.lost)
         np.copyto(out[:count], found.values, where=found.covers)
         return found.field
 
-    def message(self, message: Any) -> F32:
-        """Return a new array with the values of a waiting message.
+    def message(self, message: Any) -> Any:
+        """Return the arrays of a waiting message as they were packed: a new array, or a tuple of several.
 
-        The gaps in a message of `w` hold the node's own weights, and those in a message of another array are zeros.
+        The gaps in a part of `w` hold the node's own weights, and those in a part of another array are zeros.
         """
+        if count := len(_waiting(self, message).arrays):
+            arrays = tuple(read_array(self, message, position) for position in range(count))
+            return arrays if count > 1 else arrays[0]
         values = np.zeros_like(self.w) if _waiting(self, message).has_zero_gaps else self.w.copy()
         Rules.read(self, message, values)
         return values
@@ -368,20 +379,35 @@ class Rules:
         self.order[:] = np.argsort(-self.importance, kind="stable")
         self._state.holds = False
 
-    def pack(self, weight: Any, values: F32 | None = None) -> Any:
-        """Pack all parameters into a message with this weight field, and return the message's number for `send`.
+    def pack(self, weight: Any, *arrays: Any) -> Any:
+        """Pack `w`, or these arrays and numbers, with a weight field. Return the message's number for `send`.
 
-        A class with several `parts` must use `pack_part` instead.
-
-        Every pack method accepts an array `values` to pack instead of `w`. It overwrites the packed elements of that
-        array with the values that a receiver will read after quantization.
+        Arrays of floats are quantized to `policy.bits`, and are overwritten with what a receiver will read, unless they
+        are read-only. Whole numbers, booleans and single numbers arrive exactly. Anything but one vector of the model's
+        size needs a `merge` that calls `message`. A class with several `parts` must use `pack_part` instead.
         """
-        if self._state.parts > 1:
+        state = self._state
+        if state.parts > 1:
             raise RulesFaultError("WHOLE")
-        return self.pack_part(0, weight) if values is None else self.pack_part(0, weight, values)
+        if not (arrays and state.sends_arrays) or (state.largest_part and _is_model(arrays, state.largest_part)):
+            return self.pack_part(0, weight, *arrays)
+        return self._pack_arrays(settled(weight), [np.asarray(one) for one in arrays])
+
+    def _pack_arrays(self, weight: np.float32, arrays: Sequence[Array]) -> Any:
+        if not all(np.isfinite(one).all() for one in arrays):
+            raise RulesFaultError("VALUE")
+        encoded = self._state.engine.encode(weight, arrays)
+        for array, received in zip(arrays, encoded.arrays, strict=True):
+            if array.dtype.kind == "f" and array.ndim:
+                array[...] = received
+        return _hold(self._state, Packed(0, np.zeros(0, np.uint32), weight, encoded=encoded), is_empty=False)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> Any:
-        """Divide the parameters into `parts` equal ranges, and pack the range with the index `part`, counted from 0."""
+        """Divide the parameters into `parts` equal ranges, and pack the range with the index `part`, counted from 0.
+
+        An array `values` of the model's size is packed instead of `w`. Its packed elements are overwritten with what a
+        receiver will read.
+        """
         state, number, total = self._state, int(part), int(self.parameters)
         if number >= state.parts:
             raise RulesFaultError("PARTS")
@@ -419,10 +445,7 @@ class Rules:
             values[held] = state.engine.received(packed.values, held)
         elif state.moves:
             packed.values = self.w.copy()
-        if count:
-            state.packed.append(packed)
-        state.holds, state.last = True, len(state.packed) if count else 0
-        return np.uint32(state.last)
+        return _hold(self._state, packed, is_empty=not count)
 
     def send(self, place: Any, part: Any = None) -> None:
         """Send the message that was packed last to the peer at `place`. An empty message is not sent.
@@ -464,6 +487,25 @@ class Rules:
         if int(part) >= self._state.parts:
             raise RulesFaultError("PARTS")
         return (int(place), int(part)) in self._state.requests
+
+
+def _hold(state: State, packed: Packed, *, is_empty: bool) -> Any:
+    """Put a part into the message buffer, and return its number."""
+    if not is_empty:
+        state.packed.append(packed)
+    state.holds, state.last = True, 0 if is_empty else len(state.packed)
+    return np.uint32(state.last)
+
+
+def _is_model(arrays: Sequence[Any], parameters: int) -> bool:
+    return len(arrays) == 1 and np.shape(arrays[0]) == (parameters,) and arrays[0].dtype.kind == "f"
+
+
+def read_array(rules: Rules, message: Any, position: int) -> Any:
+    """Return a copy of one array of a waiting message, or a number."""
+    array = _waiting(rules, message).arrays[position]
+    take_steps(rules, array.size)
+    return array.copy()[()]
 
 
 def settled(x: Any) -> np.float32:

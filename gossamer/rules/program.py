@@ -29,6 +29,7 @@ from gossamer.rules._layout import (
     count,
     home_bytes,
     may_empty_shard,
+    message_bounds,
     metrics,
     needs,
     option_words,
@@ -49,7 +50,8 @@ from gossamer.rules.declare import TYPE_NAMES
 from gossamer.rules.errors import RulesError, RulesProblem
 from gossamer.rules.methods._released import RELEASED_HASHES
 from gossamer.rules.node import Node
-from gossamer.spec.constants import Stream
+from gossamer.spec.array_message import Bound
+from gossamer.spec.constants import Element, Stream
 from gossamer.spec.local import most_steps
 from gossamer.spec.nn import Model
 
@@ -90,6 +92,10 @@ class Plan:
     """Each temporary array, as "file:line: text", with its bytes. Those that are never needed together share memory."""
     temporary_bytes: int = 0
     """Bytes that the temporary arrays take together."""
+    arrays: tuple[Bound, ...] = ()
+    """A bound for each array of a message, if a translated class sends more than the model."""
+    draft_values: int = 0
+    """Maximum number of values in the arrays of a draft's message; 0 unless it can send any arrays."""
 
 
 class Program:
@@ -118,6 +124,7 @@ class Program:
         self.sets_steps_at = sets_steps_at(read)
         self.sets_samples, self.may_empty_shard = "set samples" in self.uses, may_empty_shard(read)
         self.prints = any(author.rewrites.prints for author in read.authors.values())
+        self.sends_arrays = bool(read.sent)
         self.everybody = bool(read.cls.everybody)
 
     def __reduce__(self) -> Any:
@@ -241,17 +248,23 @@ class Program:
         assert isinstance(parts, int)
         probe = partial(self._planner, {**facts, "peers": peers}, values, State(0, 0, 0, parts, 0, layers=layers))
         largest, messages = self._ask(probe, "largest_part"), self._ask(probe, "most_messages")
-        if not isinstance(largest, int) or not 0 <= largest <= parameters:
+        if not isinstance(largest, int) or largest < 0 or (largest > parameters and not self.sends_arrays):
             self._refuse(f"largest_part gives {largest!r}", f"return a whole number up to {parameters}, all parameters")
         if messages is not None and (not isinstance(messages, int) or messages < 1):
             self._refuse(f"most_messages gives {messages!r}", "return a whole number of at least 1, or None")
         plan = Plan(sizes[0], sizes[1], parts, int(largest), messages)
-        if not self.read.temporaries:
+        if not (self.read.temporaries or self.sends_arrays):
             return plan
         known |= {"messages_max": queue(plan) if queue else messages or max(1, peers * parts), "batch": batch}
-        return self._with_temporaries(
-            plan, known | {"batch_outputs": batch * (model.classes if model else 1)} | dict(values)
-        )
+        known |= {"batch_outputs": batch * (model.classes if model else 1), **values}
+        return self._with_temporaries(self._with_arrays(plan, known) if self.sends_arrays else plan, known)
+
+    def _with_arrays(self, plan: Plan, known: Mapping[str, int]) -> Plan:
+        """Size the messages by their arrays. A vector of floats of the model's size travels as a model does."""
+        first, *others = bounds = tuple(message_bounds(self.read, known))
+        is_vector = not others and (first.element, first.rank) == (Element.FLOAT, 1)
+        may_be_model = is_vector and first.least_rows <= known["parameters"] <= min(first.most_rows, first.size)
+        return replace(plan, largest_part=known["parameters"] if may_be_model else 0, arrays=bounds)
 
     def _planner(self, known: Mapping[str, Any], values: Mapping[str, Any], state: State) -> Rules:
         """Return an instance on which the methods that plan memory can be called."""
@@ -294,7 +307,7 @@ class Program:
         stream = Stream.SHARE if self.role == "policy" else Stream.SCHEDULE
         state = State(seed, int(stream), id, plan.parts, plan.largest_part)
         state.layers, state.moves = layers_of(model, parameters), "share" in self._blamed
-        state.sets_steps_at = self.sets_steps_at
+        state.sets_steps_at, state.sends_arrays = self.sets_steps_at, self.sends_arrays
         state.prints, state.batch_outputs = prints, np.uint32(batch * (model.classes if model else 1))
         if model is not None:
             state.local_steps_max = most_steps(model, batch)

@@ -39,6 +39,8 @@ def _generous_bytes(job: Job) -> int:
     vectors = _VECTORS + 1.1 * (config["fifo"] + config["reassembly"])
     activations = 3 * config["batch"] * sum(shape.numbers for shape in network.shapes)
     rules_bytes = sum(size for name, size in config.items() if name.endswith(("_kept", "_scratch")))
+    if "arrays_0_element" in config:  # The room for a draft's arrays says nothing about a board.
+        rules_bytes += config["arrays_bytes"] * (config["fifo"] + config["reassembly"] + 1)
     shard_bytes = max(x.nbytes + y.nbytes + 4 * len(y) for x, y in job.shards)
     small_bytes = 64 * (config["peers_max"] + config["fifo"]) + config["mtu"] + (32 << 10)
     floats = vectors * network.parameters + activations + job.given.size

@@ -147,6 +147,12 @@ class Costs:
         return self.settings.policy in _INDEXED or (own is not None and own.indexed)
 
     @property
+    def _array_bytes(self) -> int:
+        """The length of the longest message of a translated class's own arrays, or 0."""
+        limits = self.settings.rules and self.settings.rules.arrays
+        return limits.most_bytes if limits and limits.bounds else 0
+
+    @property
     def _listed(self) -> float:
         """Count the units that a message names."""
         return self.values * self._units / self._parameters if self._is_indexed else 0
@@ -154,6 +160,8 @@ class Costs:
     @property
     def message_bytes(self) -> float:
         """Return the bytes of a SEGMENT (SPEC.md 10.1), its units spread evenly."""
+        if self._array_bytes and self.rules is not None:
+            return self._habits().message_bytes
         rice = self._listed * (1.5 + math.log2(self._units / self._listed)) / 8 if self._listed else 0
         index = min(rice, (self._units + 7) // 8)
         return self._with_headers(index, self.values)
@@ -310,7 +318,7 @@ class Costs:
         kept += settings.error_feedback + settings.keeps_reference + int(settings.merge_momentum > 0)
         kept += settings.policy is PolicyKind.CHOCO
         index = (self._units + 7) // 8 if is_indexed else 0
-        message = self._with_headers(index, values)
+        message = self._array_bytes or self._with_headers(index, values)
         fifo = settings.fifo * (4 + (0 if settings.policy is PolicyKind.LOCAL else message))
         fifo = 0 if self.method.frugal else fifo
         peers = int(self.job.config["peers_max"]) * _PEER_BYTES

@@ -7,15 +7,19 @@ the experiment and the rules.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
+from itertools import cycle
 from typing import TYPE_CHECKING, Any, Final, Self
 
 import numpy as np
 
 from gossamer.job import Job
 from gossamer.rules import RulesFaultError
-from gossamer.rules.author import F32, U32, Message
+from gossamer.rules.author import F32, U32, Message, Packed
+from gossamer.spec import array_message
+from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 from gossamer.spec.settings import Settings
 
 if TYPE_CHECKING:
@@ -37,7 +41,8 @@ class Effort:
 
 @dataclass(frozen=True)
 class Habits:
-    """Say what a node does in a round, in the mean; `values` are a message's.
+    """Say what a node does in a round, in the mean; `values` are a message's, and so are `message_bytes` if the
+    class sends arrays.
 
     `training` is the effort of `see_gradient`, `merging` that of `merge`, and `sharing` that of the other methods.
     """
@@ -49,6 +54,7 @@ class Habits:
     training: Effort = field(default_factory=Effort)
     sharing: Effort = field(default_factory=Effort)
     merging: Effort = field(default_factory=Effort)
+    message_bytes: float = 0
 
     @property
     def steps(self) -> float:
@@ -56,8 +62,14 @@ class Habits:
         return self.sharing.steps
 
 
+@dataclass(frozen=True)
 class _IdleEngine:
     """Be a `gossamer.rules.author.Engine` without samples."""
+
+    bits: int
+
+    def encode(self, field: np.float32, arrays: Sequence[array_message.Array]) -> array_message.Encoded:
+        return array_message.encode(field, arrays, self.bits)
 
     def received(self, values: F32, coordinates: slice | U32) -> F32:
         return values[coordinates]
@@ -107,7 +119,7 @@ class Rehearsal:
         facts |= {"peers": degree, "success": 0.5, "validation_loss": 1.0}
         waiting = [Message(m % degree, np.float32(1), start, np.ones(count, np.bool_)) for m in range(messages)]
         rounds = 1 if count >= _LARGE else self._rounds
-        packed, sent, asked, values = 0, 0, 0, 0
+        packed, sent, asked, values, message_bytes = 0, 0, 0, 0, 0.0
         efforts: dict[str, Counter[str]] = {"training": Counter(), "sharing": Counter(), "merging": Counter()}
         # The policy comes first, because each of its calls of `compute` calls the schedule's `see_gradient` again.
         for name, program in reversed(self._programs.items()):
@@ -122,13 +134,21 @@ class Rehearsal:
                 node.begin(**facts, round=number, w=start + wave, start=start, gradient=wave.copy())
                 merges = rounds * (number + 1 == rounds) if self._merges_once else 1
                 for entry, given, phase in _calls(program, degree, waiting if merges else []):
+                    given = (
+                        (_like_packed(given[0], node.packed),) if entry == "merge" and program.sends_arrays else given
+                    )
                     times = {"see_gradient": gradients, "merge": merges}.get(entry, 1)
                     efforts[phase].update({what: times * n for what, n in self._effort(node, entry, given).items()})
                 packed, sent, asked = packed + len(node.packed), sent + len(node.sent), asked + len(node.asked_for)
                 values += sum(self._values(message) for message in node.packed)
+                message_bytes += sum(map(self._bytes, node.packed)) if program.sends_arrays else 0
         mean = values / packed if packed else self._job.config.get("rules_values", 0)
         means = {phase: Effort(**{what: n / rounds for what, n in own.items()}) for phase, own in efforts.items()}
-        return Habits(packed / rounds, sent / rounds, asked / rounds, mean, **means)
+        limits = settings.rules and settings.rules.arrays
+        if limits and limits.bounds and not packed:  # It packs only in answers, or in later rounds.
+            mean, message_bytes = sum(bound.size for bound in limits.bounds), limits.most_bytes
+        habits = Habits(packed / rounds, sent / rounds, asked / rounds, mean, **means)
+        return replace(habits, message_bytes=message_bytes / max(packed, 1))
 
     def _node(self, name: str, program: Program) -> Node:
         settings, peers = self._settings, int(self._job.config["peers_max"])
@@ -143,7 +163,7 @@ class Rehearsal:
             model=settings.model,
             batch=settings.batch,
         )
-        node.connect(_IdleEngine(), range(1, peers + 1))
+        node.connect(_IdleEngine(settings.bits), range(1, peers + 1))
         return node
 
     def _effort(self, node: Node, entry: str, given: tuple[Any, ...]) -> dict[str, int]:
@@ -158,8 +178,15 @@ class Rehearsal:
 
     def _values(self, message: Any) -> int:
         assert self._settings.rules is not None
+        if message.encoded is not None:
+            return sum(array.size for array in message.encoded.arrays)
         whole = -(-self._settings.model.parameters // self._settings.rules.parts)
         return whole if message.units is None else len(message.units)
+
+    def _bytes(self, message: Packed) -> float:
+        if message.encoded is not None:
+            return len(message.encoded.payload)
+        return SEGMENT_HEADER_BYTES + self._values(message) * self._settings.bits / 8
 
 
 class BriefRehearsal(Rehearsal):
@@ -173,6 +200,12 @@ class BriefRehearsal(Rehearsal):
         peers = int(job.config["peers_max"])
         habits = self._rehearse(peers, min(peers, self._settings.fifo) if self.merges else 0)
         self.habits = lru_cache(None)(lambda degree, messages=0: habits)
+
+
+def _like_packed(waiting: list[Message], packed: Sequence[Packed]) -> list[Message]:
+    """Let waiting messages hold the arrays that the node itself has packed, in turn. Without any, none waits."""
+    pairs = zip(waiting, cycle(packed), strict=False)
+    return [replace(one, field=own.weight, arrays=own.encoded.arrays) if own.encoded else one for one, own in pairs]
 
 
 def _calls(program: Program, degree: int, waiting: list[Message]) -> list[tuple[str, tuple[Any, ...], str]]:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASES_MAX
-from gossamer.experiment._rules_plan import plan_of
+from gossamer.experiment._rules_plan import array_limits, plan_of
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._image.burst_plan import burst_length
 from gossamer.fleet._image.memory import board_sizes
@@ -133,6 +133,8 @@ def round_messages(fleet: Fleet, neighbours: int) -> tuple[float, float]:
             plan = plan_of(fleet.rules, "policy", neighbours)
             sends = program.most_sends(fleet.rules.own_values("policy"), neighbours)
             messages = min(plan.messages or neighbours * plan.parts, math.inf if sends is None else sends)
+            if limits := array_limits(fleet.rules, plan):
+                return messages, limits.most_bytes
             share = max(plan.largest_part, 1) / parameters
     index_bits = min(1, share * (1.5 - math.log2(share))) if share < 1 else 0  # per parameter
     return messages, SEGMENT_HEADER_BYTES + parameters * (share * options["bits"] + index_bits) / 8

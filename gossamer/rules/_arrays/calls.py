@@ -25,10 +25,11 @@ def call(
 ) -> Expr:
     """Lower a call. Unless it changes nothing, it gets a statement of its own. `results` follow its arguments."""
     found = replace(written, arguments=(*_arguments(frame, written), *results))
-    return _made(frame, found, keeps_result=keeps_result) if is_call(written) or not keeps_result else found
+    return made(frame, found, keeps_result=keeps_result) if is_call(written) or not keeps_result else found
 
 
-def _made(frame: Frame, found: tree.Verb | tree.Helper, *, keeps_result: bool) -> Expr:
+def made(frame: Frame, found: tree.Verb | tree.Helper, *, keeps_result: bool) -> Expr:
+    """Append a call whose arguments have been lowered, and return its result."""
     if isinstance(found, tree.Helper):
         frame.note_call(found.name)
     result = frame.code.let(found) if keeps_result else ZERO
@@ -38,14 +39,17 @@ def _made(frame: Frame, found: tree.Verb | tree.Helper, *, keeps_result: bool) -
     return result
 
 
-def _arguments(frame: Frame, written: tree.Verb | tree.Helper) -> tuple[Expr, ...]:
+def operands_of(frame: Frame, written: tree.Verb | tree.Helper) -> list[Value]:
+    """Lower the arguments of a call."""
     if id(written) in frame.called and frame.effects.is_noticed(written):
         raise RefusedError(written.at, "would be called twice here", "assign its result to a name first")
     frame.called.add(id(written))
-    values = [
-        _passable(frame, written, *pair)
-        for pair in zip(frame.operands(written.arguments), written.arguments, strict=True)
-    ]
+    return frame.operands(written.arguments)
+
+
+def _arguments(frame: Frame, written: tree.Verb | tree.Helper) -> tuple[Expr, ...]:
+    pairs = zip(operands_of(frame, written), written.arguments, strict=True)
+    values = [passable(frame, written, *pair) for pair in pairs]
     if isinstance(written, tree.Helper):
         _note_arguments(frame, written, values)
     lengths = [
@@ -54,7 +58,8 @@ def _arguments(frame: Frame, written: tree.Verb | tree.Helper) -> tuple[Expr, ..
     return (*(value if isinstance(value, Expr) else as_argument(value) for value in values), *lengths)
 
 
-def _passable(frame: Frame, written: Expr, value: Value, argument: Expr) -> Value:
+def passable(frame: Frame, written: Expr, value: Value, argument: Expr) -> Value:
+    """Return an argument without gaps."""
     if isinstance(value, View) and value.borrows and frame.effects.changes(written):
         raise changed_while_borrowed(argument.at)
     if isinstance(value, View) and not value.is_contiguous:
@@ -109,7 +114,7 @@ def array_call(frame: Frame, operation: Operation) -> Value:
     since = len(frame.held)
     with frame.scope():
         found = replace(helper, type="u32", arguments=(*_arguments(frame, helper), out))
-        count = _made(frame, found, keeps_result=known.shape[0] is None)
+        count = made(frame, found, keeps_result=known.shape[0] is None)
         borrows = known.roots - {("temporary", name) for name in frame.held[since:]}
     shape = tuple(length or count for length in known.shape)
     return replace(whole_view(out, shape, known.bounds), capacity=known.capacity, borrows=borrows)
@@ -130,26 +135,3 @@ def result(frame: Frame, operation: Operation) -> Value:
     code.require(compare("<=", size, out.length), "INDEX")  # This fails only if a bound is wrong.
     frame.write(whole_view(out, array.shape, array.bounds), array)
     return array.shape[0]
-
-
-def message(frame: Frame, operation: Operation) -> Value:
-    """Lower `self.message(m)`."""
-    with frame.scope():
-        number = frame.code.pin(frame.number(operation.operands[0]))
-    return new_message(frame, operation, number)
-
-
-def new_message(frame: Frame, operation: Operation, number: Expr) -> View:
-    """Read a message into a temporary."""
-    length = fact("parameters")
-    out = frame.space_for(
-        Elements(element="f32", shape=(length,), bounds=(frame.code.bounds.size(length),)), operation.at
-    )
-    read_message(frame, operation, number, out)
-    return out
-
-
-def read_message(frame: Frame, operation: Operation, number: Expr, out: View) -> None:
-    """Read a message into a view without gaps that has `parameters` elements."""
-    verb = tree.Verb("none", "message", (number, as_argument(out)), at=operation.at)
-    frame.code.emit(tree.Do(verb, at=frame.code.statement))

@@ -11,6 +11,7 @@ from gossamer.rules._arrays import (
     calls,
     elementwise,
     lists,
+    messages,
     numbers,
     ragged,
     reductions,
@@ -52,6 +53,8 @@ def _lower(frame: Frame, value: Expr) -> Value:
             return _OPERATIONS[name](frame, value)
         case tree.Array():
             return subscripts.named(frame, value)
+        case tree.Verb(name="pack"):
+            return messages.pack(frame, value)
         case tree.Verb() | tree.Helper():
             return calls.call(frame, value)
         case tree.Element(index=index):
@@ -158,5 +161,5 @@ _OPERATIONS: Final[dict[str, Callable[[Frame, Operation], Value]]] = {
     "call": calls.array_call,
     "result": calls.result,
     "results": results.returned,
-    "message": calls.message,
+    "message": messages.message,
 }

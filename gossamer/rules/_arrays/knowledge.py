@@ -43,8 +43,14 @@ NOTHING_PASSED = Passed((None, None), (Size(), Size()), Size())  # if the call w
 class Knowledge:
     """Hold facts by key. `news` is the place of the latest one that changed in this pass."""
 
-    def __init__(self, irregular: Irregular) -> None:
+    def __init__(self, irregular: Irregular, received: tuple[Passed, ...] = ()) -> None:
         self.irregular = irregular
+        self.received = received  # what this try takes the arrays of a message to be; none for a model
+        self.packed: list[Passed] = []  # what this pass has found them to be
+        self.forget()
+
+    def forget(self) -> None:
+        """Discard all that has been learned."""
         self.news: ast.AST | None = None
         self.arrays: dict[Root, tree.Array] = {}
         self.names: dict[Hashable, str] = {}  # of temporaries, by what they are for

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._arrays import numbers, ragged
-from gossamer.rules._arrays.calls import read_message
 from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import common
+from gossamer.rules._arrays.messages import read_message
 from gossamer.rules._arrays.numbers import ONE, ZERO, add, compare, is_constant, multiply, subtract
 from gossamer.rules._arrays.sizes import Size, either, product
 from gossamer.rules._arrays.values import Elements, Lazy, Root, View, single, whole_view
@@ -117,7 +117,7 @@ class _Items:
             self._add_with_header(item)
             return
         with frame.scope():
-            if is_operation(item, "message") and not self._is_sum:
+            if is_operation(item, "message") and not (self._is_sum or frame.knowledge.received):
                 assert isinstance(item, Operation)
                 number, length = frame.number(item.operands[0]), numbers.fact("parameters")
                 ragged.note_item(frame, self._operation, length)

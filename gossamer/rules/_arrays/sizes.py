@@ -159,7 +159,7 @@ class Bounds:
         """Return the upper bound of a number."""
         if isinstance(value, tree.Local | tree.Length):
             return found.size if (found := self._known.get(repr(value))) else None
-        return _exact(value) or self._of_call(value) or self._of_operator(value)
+        return exact(value) or self._of_call(value) or self._of_operator(value)
 
     def certain(self, value: Expr) -> Size | None:
         """Return the bound of a number, unless it may be negative."""
@@ -260,11 +260,11 @@ def _is_difference(value: Expr) -> bool:
 
 
 def _quotient(size: Size | None, divisor: Expr) -> Size | None:
-    exact = _exact(divisor)
-    return _factor("quotient", "", size, exact) if size and exact else size
+    fixed = exact(divisor)
+    return _factor("quotient", "", size, fixed) if size and fixed else size
 
 
-def _exact(value: Expr) -> Size | None:
+def exact(value: Expr) -> Size | None:
     """Return a number that is known before the run."""
     match value:
         case tree.Literal(value=number) if number >= 0:
@@ -275,6 +275,6 @@ def _exact(value: Expr) -> Size | None:
             return _factor("fact", name)
         case tree.Option(name=name) if not name.startswith("len "):
             return _factor("option", name)
-        case tree.Binary(op="+" | "*" as op, left=left, right=right) if (a := _exact(left)) and (b := _exact(right)):
+        case tree.Binary(op="+" | "*" as op, left=left, right=right) if (a := exact(left)) and (b := exact(right)):
             return a + b if op == "+" else a * b
     return None

@@ -10,13 +10,13 @@ from functools import partial
 from typing import Final
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, expressions, results, stores
+from gossamer.rules._arrays import calls, expressions, messages, results, stores
 from gossamer.rules._arrays.assigning import NONE, Assigning, assigned_array
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.flow import Effects, Liveness
 from gossamer.rules._arrays.frame import Frame, Value, as_number, changed_while_borrowed
 from gossamer.rules._arrays.growing import GrowingLists
-from gossamer.rules._arrays.knowledge import Knowledge
+from gossamer.rules._arrays.knowledge import Knowledge, Passed
 from gossamer.rules._arrays.memory import Memory
 from gossamer.rules._arrays.mixed_types import refuse_mixed_types
 from gossamer.rules._arrays.numbers import NOWHERE, ONE, negate
@@ -27,30 +27,53 @@ from gossamer.rules._arrays.variables import Targets, joined
 from gossamer.rules._irregular import Irregular
 from gossamer.rules._operations import BUILT, Bind, Operation, Store, Unpack, is_array, is_operation, needs_lowering
 from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.messages import VECTOR, packs_of
 from gossamer.rules._tree import Expr, Piece
 from gossamer.rules._whole.ranges import Ranges
 from gossamer.rules.errors import RulesError, RulesProblem
 
 _PASSES_MAX: Final = 40
+_TRIES_MAX: Final = 6
 _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
 
 
-def lower(read: ReadClass, irregular: Irregular | None = None) -> ReadClass:
-    """Return a class whose methods have only loops over elements. `irregular` is of an earlier try.
-
-    Raises RulesError.
-    """
+def lower(read: ReadClass) -> ReadClass:
+    """Return a class whose methods have only loops over elements. Raises RulesError."""
     refuse_mixed_types(read)
-    irregular = irregular or Irregular(read.written)
-    knowledge = Knowledge(irregular)
-    assigning = Assigning(read.written, knowledge)
-    if not (assigning.passes_arrays or any(map(needs_lowering, read.written))):
+    is_vector = read.contents in (None, VECTOR)
+    received = () if is_vector else messages.guessed(read.contents or ())
+    # What `merge` reads depends on what `share` packs, so a first try finds that out.
+    for tries in range(_TRIES_MAX):
+        knowledge = Knowledge(Irregular(read.written), received)
+        lowered = _lowered(read, knowledge)
+        packed = tuple(knowledge.packed)
+        if read.contents is None or not packed or (is_vector and not tries and packed == messages.MODEL):
+            break
+        packed = tuple(map(Passed.joined, received, packed, strict=True)) if tries else packed
+        if packed == received or any(one.capacity is None or None in one.bounds for one in packed) and received:
+            break
+        received = packed
+    else:
+        pack = next(packs_of(read.written))
+        what = "packs arrays that grow with those that the class receives"
+        lowered = [read.sources[pack.method].problem(pack.verb.at, what, "give them a fixed length")]
+    if isinstance(lowered, list):
+        raise RulesError(sorted(lowered))
+    return replace(lowered, sent=tuple(map(messages.bounds_of, received)))
+
+
+def _lowered(read: ReadClass, knowledge: Knowledge) -> ReadClass | list[RulesProblem]:
+    """Lower a class until nothing new is learned, or return what is wrong with it."""
+    irregular, assigning = knowledge.irregular, Assigning(read.written, knowledge)
+    packs_arrays = read.contents is not None and any(pack.verb.arguments[1:] for pack in packs_of(read.written))
+    if not (packs_arrays or assigning.passes_arrays or any(map(needs_lowering, read.written))):
         return _with_ranges(read)
     liveness = {method.name: Liveness(method) for method in read.written}
     _refuse_unassigned(read, liveness)
     effects = Effects(read.written)
     for _ in range(_PASSES_MAX):
         assigning.update()
+        knowledge.packed.clear()
         memory, methods, problems = Memory(), [], []
         growing: RulesProblem | None = None
         for method in reversed(read.written):  # A helper needs to know what its callers pass.
@@ -67,16 +90,17 @@ def lower(read: ReadClass, irregular: Irregular | None = None) -> ReadClass:
                 )
         if irregular.has_grown:  # What has been learned is about another layout.
             irregular.has_grown = False
-            return lower(read, irregular)
+            knowledge.forget()
+            return _lowered(read, knowledge)
         if problems:
-            raise RulesError(sorted(problems))
+            return problems
         if growing is None:
             read = _with_ranges(replace(read, methods=tuple(reversed(methods))))
             temporaries, pools = memory.place([method.name for method in read.written], read.ranges)
             lowered = replace(read, temporaries=temporaries, pools=pools)
             return replace(lowered, widths=_widths(read, knowledge), irregular=irregular)
     assert growing
-    raise RulesError([growing])
+    return [growing]
 
 
 def _with_ranges(read: ReadClass) -> ReadClass:
@@ -175,7 +199,7 @@ class _Method:
         """Lower the expressions that a branch or a loop begins with."""
         self._check_writes(piece, values, self._frame.live, frozenset())
         later, found = self._liveness.past_head[id(piece)], [*values]
-        if self._old_values.begin(piece, values, later) or any(map(needs_lowering, values)):
+        if self._old_values.begin(piece, values, later) or any(map(self._needs_lowering, values)):
             found = [as_number(value) for value in self._frame.operands(values)]
         else:
             self._note_calls(*values)
@@ -213,7 +237,7 @@ class _Method:
         if isinstance(piece, tree.Assign) and isinstance(piece.target, tree.Element):
             written = frozenset({(piece.target.array.home, piece.target.array.name)})
         kept = set(later) - {piece.name} if isinstance(piece, Bind) else later
-        if not (self._old_values.begin(piece, [piece], kept) or needs_lowering(piece)):
+        if not (self._old_values.begin(piece, [piece], kept) or self._needs_lowering(piece)):
             self._note_calls(piece)
             self._code.emit(piece)
             self._note_bound(piece)
@@ -252,6 +276,8 @@ class _Method:
                 lowered = tree.Assign(frame.number(target), as_number(found), at=piece.at)
                 code.emit(lowered)
                 self._note_bound(lowered)
+            case tree.Do(call=tree.Verb(name="pack") as call):
+                messages.pack(frame, call, keeps_result=False)
             case tree.Do(call=tree.Verb() | tree.Helper() as call):
                 calls.call(frame, call, keeps_result=False)
             case tree.Do(call=call):
@@ -259,10 +285,16 @@ class _Method:
             case tree.Return(value=Expr() as value):
                 code.emit(tree.Return(frame.number(value), at=piece.at))
 
+    def _needs_lowering(self, piece: Piece) -> bool:
+        packs = (isinstance(part, tree.Verb) and part.name == "pack" for part in tree.inside(piece))
+        return needs_lowering(piece) or (bool(self._frame.knowledge.received) and any(packs))
+
     def _note_calls(self, *pieces: Piece) -> None:
         for part in (part for piece in pieces for part in tree.inside(piece)):
             if isinstance(part, tree.Helper):
                 calls.note_plain_call(self._frame, part)
+            elif isinstance(part, tree.Verb) and part.name == "pack":
+                messages.note_plain_pack(self._frame, part)
 
     def _note_bound(self, piece: Piece) -> None:
         match piece:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays import calls, stretching, subscripts
+from gossamer.rules._arrays import messages, stretching, subscripts
 from gossamer.rules._arrays.elementwise import broadcast
 from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
 from gossamer.rules._arrays.numbers import ONE, compare, count_of, fact
@@ -21,7 +21,8 @@ def store(frame: Frame, piece: Store, prepare: Callable[[Value | None], None]) -
     """
     target, value = piece.target, piece.value
     is_scattered = is_operation(target, "gather")
-    if isinstance(value, Operation) and value.name == "message" and not (is_scattered or frame.effects.changes(target)):
+    is_model = is_operation(value, "message") and not frame.knowledge.received
+    if isinstance(value, Operation) and is_model and not (is_scattered or frame.effects.changes(target)):
         return _store_message(frame, piece, value, prepare)
     (source,) = frame.operands([value], later=[target])
     prepare(source)
@@ -66,8 +67,8 @@ def _store_message(frame: Frame, piece: Store, message: Operation, prepare: Call
     view = _place(frame, piece.target)
     is_apart = view.partition == WHOLE or ("node", "w") not in frame.origins(view.roots)
     if (view.shape, view.strides) != ((fact("parameters"),), (ONE,)) or not is_apart:
-        return _copy(frame, piece, view, calls.new_message(frame, message, number))
-    calls.read_message(frame, message, number, view)
+        return _copy(frame, piece, view, messages.new_message(frame, message, number))
+    messages.read_message(frame, message, number, view)
     code.take(view.shape[0])
     return view
 

@@ -409,6 +409,8 @@ class Function:
         return found
 
     def _verb(self, value: tree.Verb) -> str:
+        if carried := [one for one in value.arguments if isinstance(one, tree.Carried)]:
+            return self._message_verb(value, carried)
         texts = self._passed(value.arguments)
         match value.name:
             case "draw":
@@ -434,6 +436,23 @@ class Function:
         if value.name in PACKS and isinstance(value.arguments[-1], tree.Array):
             name += "_from"
         return f"{name}({', '.join(['node', *texts, self._where(value)])})"
+
+    def _message_verb(self, verb: tree.Verb, carried: Sequence[tree.Carried]) -> str:
+        """Write a `pack` or a `message` of the class's own arrays."""
+        first, where = self._value(verb.arguments[0]), self._where(verb)
+        if verb.name == "message":
+            (out,) = carried
+            room = ", ".join(self._passed([out.array]))
+            return (
+                f"gs_rules_read_array(node, {first}, {out.position}u, {room}, GS_RULES_{out.storage.upper()}, {where})"
+            )
+        arrays = []
+        for one in carried:
+            shape = f"(const uint32_t[]){{{', '.join(map(self._value, one.shape))}}}" if one.shape else "NULL"
+            items = f"(void *)(uintptr_t){self._value(one.array)}"
+            arrays.append(f"{{{items}, GS_RULES_{one.storage.upper()}, {len(one.shape)}u, {shape}}}")
+        listed = f"(const gs_rules_array_t[]){{{', '.join(arrays)}}}"
+        return f"gs_rules_pack_arrays(node, {first}, {listed}, {len(arrays)}u, {where})"
 
     def _index(self, element: tree.Element, index: Expr) -> str:
         """Write an index, with a check unless a loop's range keeps it within the array."""

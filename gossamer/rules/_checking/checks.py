@@ -97,6 +97,8 @@ class _Checks:
             elif array.home in ("kept", "scratch") and (is_fill or not isinstance(piece, tree.Verb)):
                 use("a field")
         match piece:
+            case tree.Verb(name="array_length"):  # The `message` that follows it counts.
+                pass
             case tree.Verb(name=name):
                 use(name)
                 summary.draws |= name in (*_DRAWING, "choose")

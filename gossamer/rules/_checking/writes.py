@@ -29,7 +29,9 @@ class Writes:
             case tree.Assign(target=tree.Element(array=array)):
                 yield from tree.roots(array)
             case tree.Verb(arguments=arguments):
-                yield from (root for one in arguments if isinstance(one, tree.Array) for root in tree.roots(one))
+                floats = (one.array for one in arguments if isinstance(one, tree.Carried) and one.array.type == "f32[]")
+                arrays = (one for one in (*arguments, *floats) if isinstance(one, tree.Array))
+                yield from (root for array in arrays for root in tree.roots(array))
             case tree.Helper(name=name, arguments=arguments):
                 pairs = zip(arguments, self._arguments[name], strict=True)
                 arrays = (one for one, written in pairs if written and isinstance(one, tree.Array))

@@ -8,7 +8,7 @@ list or a dict, where training does not change it and where it outlives the engi
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 
@@ -16,9 +16,11 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.errors import GossamerError
+from gossamer.rules._reading.messages import HOW_TO_READ
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
 from gossamer.rules.author import F32, Rules
 from gossamer.rules.errors import RulesFaultError
+from gossamer.spec.array_message import DTYPES, element_of
 
 _TYPES: Final[dict[str, Callable[[Any], Any]]] = {"f32": np.float32, "bool": bool}  # Any other is an `int`.
 _RESTRICTED: Final = frozenset().union(*(entry.may for entry in ENTRIES.values()))
@@ -43,7 +45,7 @@ class Access:
         self.calling: Rules | None = None  # the core, during a call
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
-        self.decoded: dict[int, F32] = {}  # whole messages that the engine has read ahead for this call
+        self.decoded: dict[int, Any] = {}  # whole messages that the engine has read ahead for this call
         self._role, self._uses = role, uses
 
     @property
@@ -106,6 +108,11 @@ class Access:
                     self.require("set w")
                 raise InterfaceError(f"self.{name} is read-only", None, "write to a .copy() of it")
 
+    def is_read_only(self, values: object) -> bool:
+        """Tell whether an array is a view of one of the node's that the draft may not change."""
+        fixed = (array for name, array in self.arrays.items() if name not in WRITABLE)
+        return isinstance(values, np.ndarray) and any(np.may_share_memory(values, array) for array in fixed)
+
     def forget(self, *names: str) -> None:
         """Let the next use of these names give new arrays, since the core has changed them."""
         for name in names:
@@ -136,8 +143,13 @@ def _as_floats(values: ArrayLike) -> Iterator[F32]:
     """Yield a vector that the core can read and write, and keep what it writes."""
     floats = np.require(values, np.float32, ["C", "W", "E"])
     yield floats.reshape(-1)
-    if floats is not values and isinstance(values, np.ndarray) and values.flags.writeable and values.dtype.kind == "f":
-        values[...] = floats
+    if floats is not values:
+        _keep_floats(values, floats)
+
+
+def _keep_floats(original: object, written: NDArray[Any]) -> None:
+    if isinstance(original, np.ndarray) and original.flags.writeable and original.dtype.kind == "f":
+        original[...] = written
 
 
 def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, has_gaps: bool = False) -> int:
@@ -149,8 +161,36 @@ def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, 
     if values is None:
         return int(pack(*numbers, np.float32(field)))
     access.require("own values")
-    with _as_floats(values) as floats:
+    with _as_floats(np.array(values) if access.is_read_only(values) else values) as floats:
         return int(pack(*numbers, np.float32(field), floats))
+
+
+def _pack_arrays(access: Access, field: Any, given: Sequence[Any]) -> int:
+    pack = access.verb("pack")
+    access.write_back("w")
+    arrays = [_to_send(np.array(one) if access.is_read_only(one) else one) for one in given]
+    number = int(pack(np.float32(field), *arrays))
+    for original, sent in zip(given, arrays, strict=True):
+        if sent is not original and sent.ndim and not access.is_read_only(original):
+            _keep_floats(original, sent)
+    return number
+
+
+def _to_send(value: Any) -> NDArray[Any]:
+    """Return an array with the type in which it travels."""
+    array = np.asarray(value)
+    if array.dtype.kind not in "biuf" or (array.dtype.kind == "u" and array.max(initial=0) >= 2**63):
+        what = f"a message holds real numbers of up to 64 bits, and not {type(value).__name__} of {array.dtype}"
+        raise InterfaceError(what, None, "pack each array as an argument of its own")
+    with np.errstate(over="ignore"):  # The core refuses what is no longer finite.
+        return np.require(array, DTYPES[element_of(array)], ["C", "W", "E"])
+
+
+def _as_received(value: Any) -> Any:
+    """Return whole numbers and booleans in Python's own types."""
+    if isinstance(value, tuple):
+        return tuple(map(_as_received, value))
+    return value.item() if isinstance(value, np.integer | np.bool_) else value
 
 
 class Interface(Rules):
@@ -248,13 +288,15 @@ class Interface(Rules):
         with _as_floats(out) as floats:
             return np.float32(read(_whole(message, "MESSAGE"), floats))
 
-    def message(self, message: Any) -> F32:
+    def message(self, message: Any) -> Any:
         access = access_of(self)
         access.require("message")
         if len(access.gaps) > 1:
             raise RulesFaultError("GAPS")
         if (index := _whole(message, "MESSAGE")) in access.decoded:
-            return access.decoded.pop(index)
+            return _as_received(access.decoded.pop(index))
+        if access.core._state.sends_arrays:
+            return _as_received(access.core.message(index))
         access.write_back("w")
         values = np.zeros_like(access.core.w) if True in access.gaps else access.core.w.copy()
         access.core.read(index, values)
@@ -279,8 +321,13 @@ class Interface(Rules):
         for name in access.arrays.keys() & {"importance", "order"}:  # As in a translated class, views of them follow.
             access.arrays[name][:] = getattr(access.core, name)
 
-    def pack(self, weight: Any, values: F32 | None = None) -> int:
-        return _pack(access_of(self), "pack", weight, values=values)
+    def pack(self, weight: Any, *arrays: Any) -> int:
+        access = access_of(self)
+        if arrays and access.core._state.sends_arrays:
+            return _pack_arrays(access, weight, arrays)
+        if len(arrays) > 1:
+            raise InterfaceError("packs several arrays, but the class reads only models", None, HOW_TO_READ)
+        return _pack(access, "pack", weight, values=arrays[0] if arrays else None)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> int:
         access = access_of(self)

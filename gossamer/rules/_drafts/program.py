@@ -27,15 +27,18 @@ from gossamer.rules._reading.file import class_of_run, read_text
 from gossamer.rules._reading.imported import noting_files, state_of
 from gossamer.rules._reading.texts import ClassText
 from gossamer.rules._reading.without_running import is_trusted, trusting
-from gossamer.rules._table import ENTRIES, PLANS
+from gossamer.rules._table import ENTRIES, OF_MODELS, PLANS
 from gossamer.rules.author import Rules, State
 from gossamer.rules.declare import TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 from gossamer.rules.node import Node
-from gossamer.rules.program import Option, Program, Role, hash_of, load_with
+from gossamer.rules.program import Option, Plan, Program, Role, hash_of, load_with
 from gossamer.spec.constants import RULES_FAULTS
 
 _UNLIMITED: Final = 2**62  # steps
+# The text of a draft does not bound its arrays, so a message has room for four models, and more for small ones.
+_MODELS_PER_MESSAGE: Final = 4
+_LEAST_VALUES: Final = 16_384
 _DRAFTS: Final[dict[tuple[Path, str, int, CodeCopy | None], Draft]] = {}
 _FOLDERS: Final[set[str]] = set()  # that were put on the import path
 
@@ -75,6 +78,7 @@ class Draft(Program):
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.sets_steps_at = declared.line_of("begin_round") if "set local_steps" in self.uses else None
         self.sets_samples = "set samples" in self.uses
+        self.sends_arrays = "merge" in self.entries and "own values" in self.uses and OF_MODELS.isdisjoint(self.uses)
 
     def __reduce__(self) -> Any:
         return Draft, (self.path, self._class_name, self._text, self.role, self.obstacles, self.code)
@@ -114,6 +118,10 @@ class Draft(Program):
 
     def most_sends(self, values: Mapping[str, Any], peers: int) -> None:
         """Return None, since the text does not show it."""
+
+    def _with_arrays(self, plan: Plan, known: Mapping[str, int]) -> Plan:
+        values = max(plan.largest_part, _MODELS_PER_MESSAGE * known["parameters"], _LEAST_VALUES)
+        return replace(plan, largest_part=known["parameters"], draft_values=values)
 
     def anew(self) -> Self:
         """Return the class for another simulation, whose file runs again, so that its global variables start anew."""

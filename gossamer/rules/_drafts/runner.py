@@ -15,7 +15,7 @@ from gossamer.rules._drafts.declarations import Declarations, length_of, names_i
 from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
 from gossamer.rules._reading.imported import noting_files
 from gossamer.rules._table import ENTRIES
-from gossamer.rules.author import F32, Rules
+from gossamer.rules.author import Rules
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesFaultError
 from gossamer.spec.constants import CORE_ERRORS
@@ -68,7 +68,7 @@ class Runner:
         finally:
             access.calling, access.arrays, access.decoded = None, {}, {}
 
-    def offer(self, messages: Iterable[F32]) -> None:
+    def offer(self, messages: Iterable[Any]) -> None:
         """Keep the first waiting messages for the next `merge`. They must have no gaps."""
         self._access.decoded = dict(enumerate(messages))
 

@@ -38,7 +38,7 @@ from gossamer.rules._reading.operators import SIGNS
 from gossamer.rules._reading.typer import python_name
 from gossamer.rules._table import FUNCTIONS, KEYED, OF_DRAWS
 from gossamer.rules._tree import Expr, Piece
-from gossamer.rules.author import Rules
+from gossamer.rules.author import Rules, read_array
 
 _OPERATORS: Final[dict[str, Any]] = {sign: kind for kind, sign in SIGNS.items()}
 _UNARY: Final = {"-": ast.USub, "not": ast.Not}
@@ -162,6 +162,8 @@ class Translator:
                 return _call(_name(f"#{name}"), self.value(draw), *map(self._word, others))
             case tree.Call(name=name, arguments=arguments):
                 return _call(_name(f"#{name}"), *map(self.value if name in ("min", "max") else self._word, arguments))
+            case tree.Verb(name="pack", arguments=arguments):
+                return _call(self._member("pack"), *map(self.value, arguments))
             case tree.Verb(name=name, arguments=arguments):
                 return _call(self._member(name), *map(self._key if name in KEYED else self._word, arguments))
             case tree.Helper(name=name, arguments=arguments):
@@ -235,6 +237,10 @@ class Translator:
                 return _arrays("same", ast.Attribute(operands[0], "T", ast.Load()))
             case "choice":
                 return _arrays("same", ast.IfExp(*operands))
+            case "message" if detail is not None:
+                return _call(
+                    self._constant(read_array), self._node(), _whole("unsigned", *operands), ast.Constant(detail)
+                )
             case "message":
                 return _call(self._member("message"), _whole("unsigned", *operands))
             case "same" if detail == NOT_EMPTY:

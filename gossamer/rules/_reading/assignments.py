@@ -21,8 +21,8 @@ from gossamer.rules._operations import (
     is_shared,
     origin,
 )
-from gossamer.rules._reading import library, operators, shapes
-from gossamer.rules._reading.calls import Owner, unpacked_call
+from gossamer.rules._reading import library, messages, operators, shapes
+from gossamer.rules._reading.calls import Owner, message_number, unpacked_call
 from gossamer.rules._reading.expressions import ExpressionReader
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import text_of
@@ -178,7 +178,16 @@ class Assignments:
         return [*pieces, *(self.assign(statement, *pair) for pair in zip(targets, values, strict=True))]
 
     def results(self, statement: ast.stmt, n: ast.expr, count: int) -> tuple[Sequence[Piece], list[Expr]] | None:
-        """Return the statement that calls a helper with several results, and their values; None for any other text."""
+        """Read a helper's call with several results, or a message of several arrays; None for any other text.
+
+        Returns: the statements that must come first, and the values.
+        """
+        if (number := message_number(self._reader, self._owner, n, self._self)) is not None:
+            if len(contents := self._owner.contents()) != count:
+                what = f"holds {messages.described(contents)}"
+                return (), [self._typer.wrong(n, what, f"unpack it into {len(contents)} names")] * count
+            piece, number = self._variables.keep("message", number, statement)
+            return (piece,), [messages.received(self._typer, n, contents, number, k) for k in range(count)]
         found = unpacked_call(self._reader, self._owner, n, self._self, count) if isinstance(n, ast.Call) else None
         if found is None:
             return None

@@ -8,6 +8,7 @@ from typing import Protocol
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import SEVERAL, Form, form_of, is_array, is_shared
+from gossamer.rules._reading import messages
 from gossamer.rules._reading.helpers import INFERRED, Signature
 from gossamer.rules._reading.lookup import NOTHING, suggest, text_of, way_of
 from gossamer.rules._reading.subscripts import Reader
@@ -25,6 +26,10 @@ class Owner(Protocol):
     name: str
     entries: tuple[str, ...]  # the methods that the node would call
     tables: Tables
+    takes_any_arrays: bool  # in `pack`; otherwise only one vector, as floats
+
+    def contents(self) -> messages.Contents:
+        """Return the types of the arrays that the methods read so far pack."""
 
     def member(self, name: str, at: ast.AST) -> Expr | None:
         """Return a declared name of the class, or a constant."""
@@ -98,11 +103,21 @@ def _named(owner: Owner, n: ast.Call, name: str | None) -> tuple[ast.Call, str, 
     return (n, name, signature) if name and (signature := owner.signature(name)) else None
 
 
+def message_number(reader: Reader, owner: Owner, n: ast.expr, this: str) -> Expr | None:
+    """Read the m of `self.message(m)` if that has several arrays. It is None for any other text."""
+    match n:
+        case ast.Call(func=ast.Attribute(value=ast.Name(id=base), attr="message"), args=[number], keywords=[]) if (
+            base == this and not owner.has("message") and len(owner.contents()) > 1
+        ):
+            return reader.typer.settle(reader.read(number), "u32")
+    return None
+
+
 def method_call(reader: Reader, owner: Owner, n: ast.Call, name: str) -> Expr:
     """Read `self.name(...)`."""
     typer = reader.typer
     if name in VERBS and not owner.has(name):
-        return _verb(reader, n, name)
+        return _verb(reader, owner, n, name)
     if name in owner.entries or name in PLANS:
         return typer.wrong(n, f"`{name}` is called by the node", "move the shared code into a helper method")
     if (signature := owner.signature(name)) is not None:
@@ -112,16 +127,21 @@ def method_call(reader: Reader, owner: Owner, n: ast.Call, name: str) -> Expr:
     return typer.wrong(n, f"a node cannot `{name}`", suggest(name, [*VERBS], f"write the method: def {name}(self)"))
 
 
-def _verb(reader: Reader, n: ast.Call, name: str) -> Expr:
+def _verb(reader: Reader, owner: Owner, n: ast.Call, name: str) -> Expr:
     typer = reader.typer
     if n.keywords:
         return typer.wrong(n, "names its arguments", "pass them by position")
     values = [reader.read(argument) for argument in n.args]
-    if name in PACKS and values and is_shared(last := values[-1]) and form_of(last) == _INTEGERS:
-        values[-1] = typer.operation(last.at, "copy", _INTEGERS, last)  # They cannot take the quantized values.
+    if name == "pack" and values and owner.takes_any_arrays:
+        return messages.packed(typer, n, values)
+    if name == "pack" and len(values) > 2:
+        return typer.wrong(n, "packs several arrays, but the class reads only models", messages.HOW_TO_READ)
+    if name in PACKS and values and is_shared(last := values[-1]):  # These cannot take the quantized values.
+        is_whole = form_of(last) == _INTEGERS
+        values[-1] = typer.operation(last.at, "copy", _INTEGERS, last) if is_whole else messages.writable(typer, last)
     given = matched(typer, n, name, VERBS[name].ways, values)
     if name == "message":
-        return typer.operation(n, name, Form("f32", (False,)), *given)
+        return messages.received(typer, n, owner.contents(), given[0], None) if given else tree.Literal("?", 0, at=n)
     return tree.Verb(VERBS[name].result, name, given, at=n)
 
 

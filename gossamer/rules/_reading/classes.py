@@ -17,6 +17,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._irregular import Irregular
 from gossamer.rules._limits import CHAIN_MAX, INFERRED_CHAIN_MAX, make_room, too_deep, too_large
 from gossamer.rules._operations import Form, Operation
+from gossamer.rules._reading import messages
 from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
 from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
@@ -72,12 +73,14 @@ class ReadClass:
     shapes: dict[str, tuple[tree.Expr, ...]] = field(default_factory=dict)  # of arrays with two dimensions
     tables: Tables = field(default_factory=dict)
     functions: tuple[FunctionText, ...] = ()  # those outside the class that it calls
+    contents: messages.Contents | None = None  # of its messages; None if the verbs that it uses take only models
     # Lowering replaces `methods` by their loops, and fills in the rest.
     written: tuple[tree.Method, ...] = ()  # as they were read
     temporaries: dict[str, tree.Temporary] = field(default_factory=dict)
     pools: dict[str, tree.Expr] = field(default_factory=dict)  # the elements that temporaries take, by their type
     widths: dict[int, tree.Expr] = field(default_factory=dict)  # of a list of arrays that may be empty, by its `id`
     irregular: Irregular = field(default_factory=Irregular)
+    sent: tuple[tree.SentArray, ...] = ()  # the arrays of its messages, unless every one is certain to be of the model
     ranges: Ranges | None = None  # of the whole numbers in `methods`
     hashed: ReadClass | None = None  # the class as `released.py` spells it
 
@@ -90,7 +93,9 @@ class ReadClass:
 
 def read_class(cls: type[Rules], texts: Mapping[str, str], role: str) -> ReadClass:
     """Read a class and those that it builds on; `texts` are files known already. Raises RulesError."""
-    read = _ClassReader(cls, texts, role).read()
+    read = _ClassReader(cls, texts, role, takes_any_arrays=True).read()
+    if read.contents is None and any(pack.contents != messages.VECTOR for pack in messages.packs_of(read.written)):
+        read = _ClassReader(cls, texts, role).read()  # It converts a vector to floats, and refuses the rest.
     hashed = read  # if no earlier release could read it
     with suppress(RulesError):
         hashed = _ReleasedReader(cls, texts, role).read()
@@ -98,7 +103,10 @@ def read_class(cls: type[Rules], texts: Mapping[str, str], role: str) -> ReadCla
 
 
 class _ClassReader:
-    def __init__(self, cls: type[Rules], texts: Mapping[str, str], role: str) -> None:
+    def __init__(
+        self, cls: type[Rules], texts: Mapping[str, str], role: str, *, takes_any_arrays: bool = False
+    ) -> None:
+        self.takes_any_arrays = takes_any_arrays
         self._cls, self._is_earlier = cls, role == EARLIER_SCHEDULE
         self._role = role = "schedule" if self._is_earlier else role
         self.name = cls.__name__
@@ -133,6 +141,9 @@ class _ClassReader:
             self._method(name)
         self._look_for_slips(written)
         methods = tuple(self._methods.values())
+        reads_any_arrays = self.takes_any_arrays and messages.reads_any_arrays(methods, written)
+        for pack, what, fix in messages.unlike_packs(methods) if reads_any_arrays else ():
+            self._problems.append(self._sources[pack.method].problem(pack.verb.at, what, fix))
         if problems := self._problems or list(too_large(methods, self._sources)):
             raise RulesError(sorted(dict.fromkeys(problems)))
         assert self._main is not None
@@ -140,6 +151,7 @@ class _ClassReader:
         read = ReadClass(self._cls, self._main.source, self._fields, self._sizes, methods, self._authors, self._sources)
         read = replace(read, shapes=self._shapes, tables=self.tables, written=methods)
         read = replace(read, functions=tuple(filter(None, self._functions.values())))
+        read = replace(read, contents=self.contents() if reads_any_arrays else None)
         return replace(read, texts=texts, role=self._role, helpers=frozenset(ENTRIES) - set(self.entries))
 
     def _is_helper(self, name: str) -> bool:
@@ -394,6 +406,9 @@ class _ClassReader:
 
     def typer(self, function: ast.FunctionDef) -> Typer:  # noqa: ARG002
         return Typer()
+
+    def contents(self) -> messages.Contents:
+        return next((pack.contents for pack in messages.packs_of(self._methods.values())), messages.VECTOR)
 
     def members(self) -> list[str]:
         return list(self._fields)

@@ -13,8 +13,8 @@ import numpy as np
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._operations import Comprehension, Form, form_of, is_array, is_call
-from gossamer.rules._reading import library, operators, shapes
-from gossamer.rules._reading.calls import Owner, function_call, matched, method_call
+from gossamer.rules._reading import library, messages, operators, shapes
+from gossamer.rules._reading.calls import Owner, function_call, matched, message_number, method_call
 from gossamer.rules._reading.keys import by_key
 from gossamer.rules._reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
 from gossamer.rules._reading.loops import iteration
@@ -98,6 +98,11 @@ class ExpressionReader:
                 ends = (ast.copy_location(ast.Name(end, ast.Load()), key) for end in slice_ends(name))
                 sliced = ast.Subscript(value, ast.copy_location(ast.Slice(*ends), key), n.ctx)
                 return self._expr(ast.copy_location(sliced, n))
+            case ast.Subscript(value=value, slice=key) if sent := message_number(self, self._owner, value, self._self):
+                contents, position = self._owner.contents(), self.meaning(key)
+                if isinstance(position, int) and -len(contents) <= position < len(contents):
+                    return messages.received(typer, value, contents, sent, position % len(contents))
+                return typer.wrong(key, "names no array of the message", f"write a number below {len(contents)}")
             case ast.Subscript(value=value):
                 return subscript(self, n, self._expr(value))
             case ast.BinOp(left=left, op=op, right=right):

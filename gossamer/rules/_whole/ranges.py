@@ -86,6 +86,12 @@ class Ranges:
                         self._flows.append(((name, "local", own), method, given))
                     elif kind == "u32[]":
                         self._join((name, "argument", own), place_of(method, given))
+            case tree.Verb(name=verb, arguments=arguments):
+                for one in (one for one in arguments if isinstance(one, tree.Carried) and one.array.type == "u32[]"):
+                    sent = tree.Field("u32", *carried_place(one.position), at=one.at)
+                    own = tree.Item("u32", one.array, sent, at=one.at)
+                    target, source = (sent, own) if verb == "pack" else (own, sent)
+                    self._flows.append((place_of(method, target), method, source))
             case tree.Sort(array=array, keys=tree.Window()):
                 self._flows.append((place_of(method, array), method, Span(0, 2**31 - 1)))
             case tree.Point(name=name, array=array):
@@ -238,6 +244,11 @@ def place_of(method: str, value: Expr) -> Place:
             return home, name
     assert isinstance(value, tree.Local)
     return method, "local", value.name
+
+
+def carried_place(position: int) -> tuple[str, str]:
+    """Return the place that stands for one array of all messages."""
+    return "message", str(position)
 
 
 def is_address(value: tree.Binary) -> bool:

@@ -132,6 +132,10 @@ class _Method:
                 return self._place(value)
             case tree.Array():
                 return replace(self._narrow_parts(value), type=self._type(place_of(self._name, value), value.type))
+            case tree.Carried(array=array):
+                is_whole = array.type == "u32[]"
+                storage = self._ranges.storage(place_of(self._name, array)) if is_whole else array.type[:-2]
+                return replace(self._narrow_parts(value), storage=storage)
             case tree.Unary(type="u32", op=op, value=inner):
                 first = tree.Literal("u32", -(op == "~"), at=value.at)
                 return self._binary(tree.Binary("u32", "-", first, inner, at=value.at))
