@@ -177,9 +177,9 @@ def _keep_siblings(file: Path, content: bytes, folder: Path) -> None:
 
 
 def as_recorded(policy: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:
-    """Replace a class whose shipped method or parent has changed by the copy in a run's folder, which is never run.
+    """Replace a class whose shipped method or parent has changed by the copy in a folder, which is never run.
 
-    With `name="schedule"`, the first two arguments are that section.
+    The folder is a run's or a fleet's. With `name="schedule"`, the first two arguments are that section.
     """
     from gossamer.rules.methods import METHODS, source_of
     from gossamer.rules.program import differ_only_in_parents
@@ -202,7 +202,8 @@ def as_recorded(policy: Section, recorded: Section, folder: Path, name: str = "p
     for option in now.options:  # An option that came later does not count, unless the experiment changes it.
         if option.name not in recorded.own and kept.model_extra and kept.own.get(option.name) == option.value:
             del kept.model_extra[option.name]
-    return kept
+    dropped = {option.name: option.value for option in then.options if option.name not in kept.own}
+    return kept.model_copy(update=dropped)
 
 
 def class_names(sections: Mapping[str, Section]) -> list[str]:

@@ -21,6 +21,7 @@ from gossamer.fleet._esp_idf.linking import learner_definitions
 from gossamer.fleet._firmware.cautions import cautions
 from gossamer.fleet._firmware.own_files import check_build
 from gossamer.fleet._firmware.receivers import check_receivers
+from gossamer.fleet._folder.built_rules import with_built_rules
 from gossamer.fleet._folder.changes import Cost, Harm, check_feature_order, compare
 from gossamer.fleet._folder.default_folder import source_record
 from gossamer.fleet._folder.fingerprints import EARLIER, FINGERPRINT, doubt_about_key, fingerprint_file, recorded_in
@@ -86,6 +87,9 @@ def build_folder(
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
+    if before is not None and (kept := with_built_rules(fleet, before)) is not fleet:
+        fleet = kept
+        yield f"using the method's copy in {out}, which the boards run, although this version has rewritten it"
     is_measured = fleet.own.front.definition.scaling() is None and not fleet.own.ranges
     if (weights := fleet.rules.model.weights) is not None:
         if rescale:

@@ -21,6 +21,7 @@ from gossamer.fleet._firmware.arduino.texts import EXAMPLE, PLATFORM, library_te
 from gossamer.fleet._firmware.build import build_folder
 from gossamer.fleet._firmware.chip_memory import ChipMemory
 from gossamer.fleet._firmware.receivers import receiver_warnings
+from gossamer.fleet._folder.built_rules import with_built_rules
 from gossamer.fleet._folder.default_folder import folder_for_library
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder, read_fleet_key
 from gossamer.fleet._folder.sample_privacy import ignore_samples, samples_block_of, tracking_warning
@@ -62,7 +63,8 @@ def write_fleet_library(
         yield from check_key(fleet, built, folder / _SOURCES, replace=replace)
     yield from check_class_numbers(fleet, built, replace=replace)
     yield from build_folder(fleet, built, None, None, replace=replace, rescale=rescale, new_key=new_key, quiet=True)
-    image = FleetFolder.read(built).image
+    written = FleetFolder.read(built)
+    fleet, image = with_built_rules(fleet, written), written.image
     files = {path: text.encode() for path, text in library_texts(fleet, name).items()}
     files |= {f"{_SOURCES}/{file}": text for file, text in source_files(fleet, image).items()}
     files["extras/partitions.csv"] = (PORT / "partitions.csv").read_bytes()
