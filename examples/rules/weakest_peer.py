@@ -1,5 +1,7 @@
 """Send the whole model to the peer that did worst when it was last heard; the others get their turn after it."""
 
+import numpy as np
+
 from gossamer.rules import Rules, f32, kept
 
 
@@ -10,10 +12,7 @@ class WeakestPeer(Rules):
         self.success_of[place] = field
 
     def share(self):
-        weakest = 0
-        for place in range(1, self.peers):
-            if self.success_of[place] < self.success_of[weakest]:
-                weakest = place
+        weakest = np.argmin(self.success_of[: self.peers])
         self.pack(self.success)
         self.send(weakest)
         self.success_of[weakest] = 1.0

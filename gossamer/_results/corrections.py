@@ -13,10 +13,12 @@ from typing import Final, NamedTuple
 from gossamer._network import Channel
 from gossamer.experiment import Experiment, RulesPolicy, drains
 from gossamer.experiment._annotations import BOX_FORMATS
+from gossamer.experiment._assumptions import ASSUMPTIONS
 from gossamer.experiment._faults import effects
 from gossamer.experiment._former_rules import may_differ_from_python
 from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._model import has_virtual_time
+from gossamer.experiment._own_rules import split
 from gossamer.experiment._setup import sends_over_wifi
 from gossamer.experiment._trained_scaling import brings_scaling
 
@@ -39,6 +41,7 @@ class Correction(NamedTuple):
     affects: Callable[[Computed], object]
     changes_samples: bool = False  # The data may now give other features, classes or scaling than the weights expect.
     only_samples: bool = False  # Nothing else has changed, so a run whose data give the same samples can be resumed.
+    is_fault: bool = True  # If not, the former result is right too, and a run is resumed with its copy of the rules.
 
 
 def _is_free(run: Computed) -> bool:
@@ -52,6 +55,22 @@ def _has_virtual_time(run: Computed) -> bool:
 def _uses(run: Computed, *classes: str) -> bool:
     policy = run.experiment.policy
     return isinstance(policy, RulesPolicy) and policy.name.rpartition(":")[2] in classes
+
+
+def _uses_file(run: Computed, *stems: str) -> bool:
+    policy = run.experiment.policy
+    return isinstance(policy, RulesPolicy) and split(policy.name)[0].stem in stems
+
+
+def _has_rewritten_method(run: Computed) -> bool:
+    if _uses_file(run, "d2", "dfedavgm", "dfedsam", "quasi_global", "steady", "tinygist"):
+        return _has_virtual_time(run) or drains(run.experiment)  # Only their modelled time has changed.
+    others = "beer", "byzantine", "dispfl", "dp_gaussian", "gradient_tracking", "jwins", "pens", "relay_sum"
+    return _uses_file(run, *others)
+
+
+def _may_lose_single_frames(run: Computed) -> bool:
+    return run.experiment.policy.frames != "joined" and ASSUMPTIONS["no loss"].breach(run.experiment) is not None
 
 
 def _heals_part_of_a_fault(run: Computed) -> bool:
@@ -175,6 +194,17 @@ CORRECTIONS: Final = (
         lambda run: run.experiment.data.has_rows,
         changes_samples=True,
         only_samples=True,
+    ),
+    Correction(
+        17,
+        "pens filled the lost frames of one peer's model from that of another",
+        lambda run: _uses_file(run, "pens") and _may_lose_single_frames(run),
+    ),
+    Correction(
+        17,
+        "the method was written otherwise, which changes its rounding, draws, messages or modelled time",
+        _has_rewritten_method,
+        is_fault=False,
     ),
 )
 REVISION: Final = max(correction.revision for correction in CORRECTIONS)

@@ -21,7 +21,10 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
 
     The command in the error runs the experiment `file` with its `overrides`, and with the options `place`.
     """
-    if is_current(folder) or not (corrections := corrections_of(run := read_run(folder))):
+    if is_current(folder):
+        return
+    run = read_run(folder)
+    if not (corrections := [one for one in corrections_of(run) if one.is_fault]):
         return
     if all(one.only_samples for one in corrections) and _has_same_samples(run):
         return

@@ -22,6 +22,7 @@ from tests.rules.small_runs import rule, simulate
 
 FREE = "experiment.pace=free policy.name=dpsgd"
 BATTERY = "energy.battery_mah=5"
+PENS = "policy.name=pens data.validation=0.2"
 TABLE = "data.file=a.csv"
 NORMALIZED = 'model.input=[1,1,30] model.layers=[{kind="dense",width=2},{kind="batch_norm"}]'
 CUT = 'faults.event=[{at="round\\u00201",do="partition",nodes=[0,1]},{at="round\\u00202",do="heal",nodes=%s}]'
@@ -50,6 +51,11 @@ CASES = [
     (14, "firmware before 0.11", BATTERY, f"{BATTERY} time.cycle_table=3"),
     (15, "beyond radio.range_m", "radio.range_m=5.0", "radio.range_m=150.0"),
     (15, "empty batteries", f"{FREE} {BATTERY}", BATTERY),
+    (17, "another", f"{PENS} link.loss=0.1", PENS),
+    (17, "another", f"{PENS} link.loss=0.1", f"{PENS} link.loss=0.1 policy.frames=joined"),
+    (17, "written otherwise", "policy.name=beer", "policy.name=fedprox"),
+    (17, "written otherwise", "policy.name=steady experiment.pace=free", "policy.name=steady"),
+    (17, "written otherwise", f"policy.name=d2 {BATTERY}", f"policy.name=fedprox {BATTERY}"),
 ]
 
 

@@ -1,4 +1,4 @@
-"""The shipped methods can stand in for those of 0.24.0, whose hashes they keep. That release gave all figures here."""
+"""What users began with an earlier text of a shipped method goes on. Release 0.24.0 gave all figures here."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ import pytest
 
 from gossamer import twin_sim
 from gossamer.cli import main
-from gossamer.experiment import load_experiment
-from gossamer.experiment._idle.classes import method_of
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._replay.replay import replay
 from gossamer.record import read_run
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of
 from gossamer.spec.constants import Note
+from gossamer.spec.image import parse_image
 from gossamer.timing._rules import Rehearsal
+from tests.compatibility.releases import files_of, run_released
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.methods.tiny import experiment, job_of
@@ -50,28 +50,23 @@ RELEASED = {
     "sdfa": (0x80C61C2E, (0, 0), (0, 10, 0), (1101268309, 3080411211)),
     "tinygist_dfa": (0xAEC123A9, (8004, 4000), (0, 6, 451.5), (3612883298, 2555740638)),
     "tinygist_sdfa": (0x79181887, (8004, 4012), (0, 84, 451.5), (1356949244, 2177682103)),
-    "clipped_gossip": (0x7C2F12CB, (4008, 8040), (0, 3, 720), (718669967, 2550644007)),
-    "krum": (0x26D62F0E, (4004, 8060), (0, 3, 1719), (1142078869, 858622191)),
-    "alie": (0xD5BDF841, (4004, 8000), (0, 3, 486), (2773373738, 3730919218)),
-    "ipm": (0xD5BDF841, (4004, 8000), (0, 3, 486), (3863165150, 2328839080)),
     "dp_gaussian": (0x2A64200B, (0, 8000), (0, 261, 282), (3995996419, 3018558317)),
     "steady": (0x36F7FCF2, (4000, 4032), (138, 15, 120), (648469654, 2063863015)),
     "ranked_gist": (0xB7389244, (0, 16), (0, 124.5, 0), (168059760, 3335899061)),
 }
+UNCHANGED = ("fedprox", "fedbn", "fedper", "divshare", "dfa", "sdfa")
+# These were rewritten since, but give the same bits in lockstep. The results of shipped studies rely on that.
+SAME_BITS = ("push_sum", "d2", "quasi_global", "dfedavgm", "dfedsam", "tinygist_dfa", "tinygist_sdfa", "steady")
+V0_31_0 = "ed67bed2"
 LAYERS = [{"kind": "dense", "width": 6}, {"kind": "batch_norm"}, {"kind": "dense", "width": 3}]
-LIARS = {"faults": {"liars": 1}, "topology": {"kind": "full"}}
 SPECIAL = {
     "relay_sum": {"topology": {"kind": "tree"}},
     "pens": {"policy": {"sampled": 3, "top": 1, "search_rounds": 3}},
-    "clipped_gossip": {**LIARS, "policy": {"ipm": 0.5}},
-    "krum": {**LIARS, "policy": {"alie": 1.0, "keep": 2}},
-    "alie": LIARS,
-    "ipm": LIARS,
     "steady": {"policy": {"bound": 0.2}},
 }
 
 
-def job_for(name, folder, pace="lockstep"):
+def job_for(name, source, folder, pace="lockstep"):
     sections = {
         "experiment": {"pace": pace},
         "data": {"validation": 0.3},
@@ -83,46 +78,67 @@ def job_for(name, folder, pace="lockstep"):
         **SPECIAL.get(name, {}),
     }
     sections["policy"] = {"bits": 8, "max_norm": 1000.0, **sections.get("policy", {})}
-    if name in ("gradient_tracking", "beer", "relay_sum", "clipped_gossip", "krum", "alie", "ipm", "fedbn"):
+    if name in ("gradient_tracking", "beer", "relay_sum", "fedbn"):
         sections["policy"]["frames"] = "joined"
-    return job_of(experiment(folder, SOURCES[name], **sections))
+    return job_of(experiment(folder, source, **sections))
 
 
-def memory_of(name):
-    program = load(SOURCES[name])
+def memory_of(source):
+    program = load(source)
     plan = program.plan(program.values({}, 10), nodes=9, peers=4, parameters=1000, rounds=10)
     return plan.kept, plan.scratch
 
 
-def steps_of(name, folder):
-    habits = Rehearsal(job_for(name, folder)).habits(3, 3)
+def steps_of(name, source, folder):
+    habits = Rehearsal(job_for(name, source, folder)).habits(3, 3)
     return habits.training.steps, habits.sharing.steps, habits.merging.steps
 
 
-def crcs_of(name, folder):
-    """Return a CRC of the CRCs of all weights in all rounds, for each pace that the method can have."""
+def crcs_of(name, source, folder, paces):
+    """Return a CRC of the CRCs of all weights in all rounds, for each pace."""
     found = []
-    for pace in ("lockstep",) if name == "pens" else ("lockstep", "free"):
-        with twin_sim.open_place(job_for(name, folder, pace), "sim", "native", folder / pace, threads=1) as place:
+    for pace in paces:
+        job = job_for(name, source, folder, pace)
+        with twin_sim.open_place(job, "sim", "native", folder / pace, threads=1) as place:
             place.start(0)
             crcs = [row["weights_crc"] for number in range(6) for row in place.round(number)]
         found.append(zlib.crc32(np.array(crcs, "<u4").tobytes()))
     return tuple(found)
 
 
+def source_in_0_31(name, folder):
+    """Return today's source of an unchanged method, or else a copy of its former text."""
+    if name in UNCHANGED:
+        return SOURCES[name]
+    file, _, cls = SOURCES[name].rpartition(":")
+    path = Path(file).relative_to(ROOT.resolve()).as_posix()
+    (folder / Path(file).name).write_bytes(files_of(V0_31_0, ".py", path)[path])
+    return f"{folder / Path(file).name}:{cls}"
+
+
 @pytest.mark.parametrize("name", RELEASED)
-def test_a_method_keeps_its_hash_memory_and_steps(name, tmp_path):
-    """Firmware of 0.24.0 takes an image with this hash only if the memory is equal, so it must not shrink either."""
-    released, memory, steps, _ = RELEASED[name]
-    assert (memory_of(name), steps_of(name, tmp_path)) == (memory, steps)
-    found = load(SOURCES[name]).hash
-    assert found == released, f"if it keeps its bits too, its row in _released.py is 0x{found:08X}: 0x{released:08X}"
+def test_a_released_text_keeps_its_hash_memory_and_steps(name, tmp_path):
+    """Released firmware takes an image with this hash only if the memory is equal, so it must not shrink either."""
+    source = source_in_0_31(name, tmp_path)
+    assert (load(source).hash, memory_of(source), steps_of(name, source, tmp_path)) == RELEASED[name][:3]
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", RELEASED)
-def test_a_method_keeps_its_bits(name, tmp_path):
-    assert crcs_of(name, tmp_path) == RELEASED[name][3]
+def test_a_released_text_keeps_its_bits(name, tmp_path):
+    paces = ("lockstep",) if name == "pens" else ("lockstep", "free")
+    assert crcs_of(name, source_in_0_31(name, tmp_path), tmp_path, paces) == RELEASED[name][3]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", [*SAME_BITS, "ranked_gist"])
+def test_a_rewritten_method_keeps_its_bits_in_lockstep(name, tmp_path):
+    assert crcs_of(name, SOURCES[name], tmp_path, ["lockstep"]) == RELEASED[name][3][:1]
+
+
+@pytest.mark.parametrize("name", [name for name in SAME_BITS if name != "d2"])
+def test_a_rewritten_method_needs_no_more_memory(name):
+    assert sum(memory_of(SOURCES[name])) <= sum(RELEASED[name][1])
 
 
 def test_a_changed_copy_has_a_hash_of_its_own(tmp_path):
@@ -151,7 +167,8 @@ def test_a_stored_run_resumes_and_repeats(name, where, stored):
     assert '"resumed"' in Path(f"half-{name}/events.jsonl").read_text()
     assert main(["run", f"whole-{name}/experiment.toml", *equal, "--out", "again"]) == 0
     assert read_run(Path(f"half-{name}")).experiment.identity() == read_run(Path("again")).experiment.identity()
-    assert method_of(load_experiment(Path(f"whole-{name}/experiment.toml"))) == name
+    notes = [text for text in read_run(Path(f"whole-{name}")).warnings if "written otherwise" in text]
+    assert ["may differ" in text for text in notes] == ([True] if name == "relay_sum" else [])
 
 
 @pytest.mark.long
@@ -161,9 +178,9 @@ def test_a_stored_free_run_replays(stored):
 
 
 @pytest.mark.long
-def test_a_stored_study_is_found_finished(stored, capfd):
+def test_a_stored_study_repeats_only_the_trial_of_a_rewritten_method(stored, capfd):
     assert main(["study", "study.toml", "--cache", "trials", "--out", "study"]) == 0
-    assert "2 runs, 2 of them cached" in capfd.readouterr().err
+    assert "2 runs, 1 of them cached" in capfd.readouterr().err
 
 
 @pytest.mark.long
@@ -192,3 +209,48 @@ def test_a_stored_fleet_keeps_its_weights_and_samples_through_an_update(is_refla
     assert sum("the weights are kept" in line for line in site.said) == 2
     assert sum("samples are kept" in line for line in site.said) >= 1
     assert [(found.difference, found.rounds > 4) for found in replay(FleetFolder.read(out))] == [(None, True)] * 2
+
+
+CHILD = """from gossamer.rules.methods import Steady
+class Mine(Steady):
+    def see_loss(self, loss):
+        self.rate *= 0.5
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "package"), [("steady", []), ("mine.py:Mine", []), ("jwins", ["--package", "arduino", "--out", "library"])]
+)
+def test_a_fleet_of_0_31_is_rebuilt_with_the_rules_that_its_boards_run(name, package, tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(write_fleet(tmp_path / "fleet", 20, labelled=(1,)).parent)
+    Path("mine.py").write_text(CHILD)
+    command = ["fleet", "build", "fleet.toml", f"--set=policy.name={name}", *package]
+    run_released(V0_31_0, f"import gossamer.cli as cli; assert 'released' in cli.__file__; exit(cli.main({command}))")
+    before = FleetFolder.read(Path("out"))
+    copy = before.fleet.rule_file.read_bytes()
+    for changes in [], ["--set=train.lr=0.04"]:
+        assert main([*command, *changes]) == 0  # Any cost would need --replace.
+        after = FleetFolder.read(Path("out"))
+        assert (after.image == before.image) == (not changes) and after.fleet.rule_file.read_bytes() == copy
+        assert f"0x{parse_image(before.image).config['rules_hash']:08x}u" in Path("out/rules.c").read_text()
+    assert "which the boards run" in "".join(capfd.readouterr())
+    if not package:
+        assert main([*command, "--out", "new"]) == 0
+        assert FleetFolder.read(Path("new")).fleet.rules.policy.hash != before.fleet.rules.policy.hash
+
+
+@pytest.mark.long
+@needs_mbedtls
+def test_boards_that_are_flashed_with_the_new_text_keep_their_weights_and_samples(stored):
+    file, out = write_fleet(stored / "fleet", 80, labelled=(1,), boards=2), stored / "out"
+    site = Site(file, out, [(out / "rules.c").rename(stored / "rules.c")])
+    with site.switched_on(125_000):
+        assert main(["experiment", "methods", "steady", "-o", str(file.with_name("mine.py"))]) == 0
+        said = build(file, out, "fleet.held_out=0.4", "policy.name=mine.py:Steady")
+        assert "boards keep their weights" in said and "flash that too" in said
+    site = Site(file, out, [out / "rules.c"])
+    with site.switched_on(20_000):
+        pass
+    assert sum("the weights are kept" in line for line in site.said) == 2
+    assert sum("samples are kept" in line for line in site.said) >= 1

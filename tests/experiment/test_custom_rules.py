@@ -69,9 +69,9 @@ def test_options_are_written_out_and_read_again(path: Path) -> None:
 
 def test_the_image_has_options_and_sizes(path: Path) -> None:
     config = models.prepare(load_experiment(path)).config
-    # In order: segments, sends; patience, factor as bits. Drawn: 7 numbers of 16 bits; best, bad, times: 4 bytes each.
+    # In order: segments, sends; patience, factor as bits. Best, bad and times have 4 bytes each.
     assert [config[f"rules_option{i}"] for i in range(5)] == [3, 7, 1, 0x40000000, 0]
-    assert (config["rules_policy_kept"], config["rules_policy_scratch"]) == (0, 16)
+    assert (config["rules_policy_kept"], config["rules_policy_scratch"]) == (0, 3 * 8 + 7 * 4)  # ends, drawn
     assert config["rules_schedule_scratch"] == 0 and config["rules_schedule_kept"] >= 13
     assert (config["rules_parts"], config["rules_values"], config["rules_indexed"]) == (3, -(-650 // 3), 1)
 

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from itertools import combinations, product
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
+from gossamer.rules import load
+from gossamer.rules.author import Message
+from gossamer.rules.methods import source_of
 from tests.methods.tiny import CLASSES, FEATURES, KITE, RATE, adjacency, assert_close, run, skewed_shards
 
 TWO_LAYERS = {"layers": [FEATURES, 4, CLASSES]}  # 16 and 15 parameters
@@ -59,6 +63,18 @@ def test_pens_finds_the_nodes_with_the_same_labelling(tmp_path: Path) -> None:
     assert (trace.column("messages_merged") == [[4]] * 7 + [[1]] * 3).all()
     averaged = run(tmp_path, "dpsgd", shards, **settings, **PAIR)
     assert trace.column("val_loss")[-1].mean() < 0.5 * averaged.column("val_loss")[-1].mean()
+
+
+def test_pens_picks_no_more_than_its_top_and_fills_gaps_with_its_own_weights() -> None:
+    """Of models with equal losses, the earlier one ranks first."""
+    program = load(source_of("pens"))
+    node = program.node(program.values({"top": 3}, 1), nodes=6, peers=5, parameters=2, rounds=1, seed=1, id=0)
+    weights, losses = np.float32([8, 4]), iter([2, 1, 2, 1, 2])
+    node.connect(SimpleNamespace(validate=lambda: np.float32(next(losses))), range(1, 6))
+    node.begin(peers=5, round=0, w=weights)
+    lost = [np.array([False, m == 3]) for m in range(5)]
+    node.call("merge", [Message(m, np.float32(1), np.float32([10**m] * 2), ~lost[m], lost[m]) for m in range(5)])
+    assert weights.tolist() == [(8 + 1 + 10 + 1000) / 4, (4 + 1 + 10 + 4) / 4]
 
 
 def wavelet_matrix(size: int) -> np.ndarray:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from gossamer.rules import _tree as tree
 from gossamer.rules._checking.writes import Writes
+from gossamer.rules._library import is_in_library
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.texts import called_names
 from gossamer.rules._table import ENTRIES, PLANS
@@ -27,7 +28,9 @@ def warnings_of(read: ReadClass) -> list[RulesProblem]:
 
 def _uncalled(read: ReadClass) -> Iterator[RulesProblem]:
     """Yield the methods that neither the node nor another method calls; an overridden method counts as a caller."""
-    methods = [(text.source, n) for text in read.texts for n in text.node.body if isinstance(n, ast.FunctionDef)]
+    # A built-in parent may offer helpers that a class does not need.
+    texts = [text for text in read.texts if not is_in_library(text.scope.get("__name__", ""))]
+    methods = [(text.source, n) for text in texts for n in text.node.body if isinstance(n, ast.FunctionDef)]
     entries = [name for name in ENTRIES if name not in read.helpers]
     called = {*entries, *PLANS, *read.authors, *called_names(read.texts)}
     for source, method in methods:

@@ -4,8 +4,7 @@ The package also offers each class under its name, such as `FedProx`, for a rule
 files are read without running them, so a file imports only `gossamer.rules`, numpy, math and other files of this
 folder, by their absolute names.
 
-Some methods keep a loop that updates several arrays in one pass. Each statement on arrays would be a pass of its own,
-which takes modelled time, and that decides the results of nodes that run free or on batteries.
+A method that is rewritten gets a new hash. The runs and fleets that began with the former text keep their copies of it.
 """
 
 from typing import Any

@@ -1,8 +1,6 @@
-"""Give a shipped rule class that was rewritten the hash with which it was released (SPEC.md 14.7).
+"""Give the texts that releases 0.25 to 0.31 shipped the hashes that those releases gave them (SPEC.md 14.7).
 
-Images, firmware, checkpoints and the cached trials of studies identify a class by its hash. A class may keep it only if
-it also keeps its bits, options, memory and number of steps, so that either text can stand in for the other.
-tests/compatibility/test_released_methods.py checks that, and prints the row for a text that has changed.
+Run folders, fleet folders and firmware identify their copies of these texts by these hashes, so the table is frozen.
 """
 
 from __future__ import annotations
@@ -34,4 +32,4 @@ RELEASED_HASHES: Final[Mapping[int, int]] = {
     0x928173CB: 0x36F7FCF2,  # steady
     0x6E31C827: 0xB7389244,  # examples/rules/ranked_gist.py
 }
-"""The hash that 0.24.0 gave each class, by the hash of its present text."""
+"""The hash that 0.24.0 gave each class, by the hash of its later text."""

@@ -17,11 +17,10 @@ class D2(Metropolis):
     started = kept(bool)
 
     def share(self):
-        for i in range(self.parameters):
-            stepped = self.w[i]
-            if self.started:
-                self.w[i] += self.start[i] - self.stepped[i]
-            self.stepped[i] = stepped
+        stepped = self.w.copy()
+        if self.started:
+            self.w += self.start - self.stepped
+        self.stepped = stepped
         self.started = True
         super().share()
 

@@ -15,7 +15,5 @@ class DFedAvgM(Metropolis):
     velocity = scratch(f32, "parameters")
 
     def see_gradient(self):
-        for i in range(self.parameters):
-            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
-            self.velocity[i] = self.theta * self.velocity[i] + (self.gradient[i] + decay)
-            self.gradient[i] = self.velocity[i] - decay
+        self.velocity = self.theta * self.velocity + (self.gradient + self.weight_decay * self.w)
+        self.gradient = self.velocity - self.weight_decay * self.w  # The optimizer adds the decay once more.

@@ -6,7 +6,7 @@ Each step uses the gradient at w + rho * g / |g|, on the same batch. The variant
 
 import numpy as np
 
-from gossamer.rules import f32, option, scratch
+from gossamer.rules import f32, option
 from gossamer.rules.methods.metropolis import Metropolis
 
 
@@ -14,12 +14,9 @@ class DFedSam(Metropolis):
     """DFedSAM: local steps of sharpness-aware minimization."""
 
     rho = option(f32, 0.05, low=0.0)  # how far uphill the gradient is taken
-    saved = scratch(f32, "parameters")
 
     def see_gradient(self):
-        scale = self.rho / (np.linalg.norm(self.gradient) + 1e-12)
-        for i in range(self.parameters):
-            self.saved[i] = self.w[i]
-            self.w[i] += scale * self.gradient[i]
+        w = self.w.copy()
+        self.w += self.rho / (np.linalg.norm(self.gradient) + 1e-12) * self.gradient
         self.compute()
-        self.w = self.saved
+        self.w = w

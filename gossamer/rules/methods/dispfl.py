@@ -8,7 +8,7 @@ density (the paper's default is the Erdos-Renyi kernel), and regrowth uses the g
 
 import numpy as np
 
-from gossamer.rules import Rules, below, f32, kept, option, scratch, u16, u32
+from gossamer.rules import Rules, f32, kept, option, scratch, u16, u32
 
 ABSENT = 3e38  # a message with such a value is rejected, so it can mark what a message does not hold
 
@@ -23,77 +23,52 @@ class DisPfl(Rules):
     started = kept(bool)
     holders = scratch(u16, "parameters")  # how many models of this round hold a weight
     work = scratch(f32, "parameters")  # the dense gradient until `share`, then a message
-    dropped, regrown = scratch(u32, "layers"), scratch(u32, "layers")
 
     def largest_part(self):
         return min(self.parameters, int(self.density * self.parameters) + self.layers)
 
     def begin_round(self):
         if not self.started:
-            self.draw_mask()
             self.started = True
-        for i in range(self.parameters):
-            self.holders[i] = self.mask[i]
-            self.w[i] *= f32(self.mask[i])
-
-    def draw_mask(self):
-        for layer in range(self.layers):
-            wanted = self.held(layer)
-            for i in range(self.layer_start(layer), self.layer_end(layer)):
-                self.mask[i] = u32(below(self.next(), self.layer_end(layer) - i) < wanted)
-                wanted -= self.mask[i]
+            self.common_draw(self.node, self.work)
+            for layer in range(self.layers):
+                at = slice(self.layer_start(layer), self.layer_end(layer))
+                self.mask[at][np.argsort(self.work[at])[: self.held(layer)]] = 1
+        self.holders = self.mask
+        self.w *= self.mask
 
     def see_gradient(self):
-        for i in range(self.parameters):
-            self.work[i] = self.gradient[i]
-            self.gradient[i] *= f32(self.mask[i])
+        self.work = self.gradient
+        self.gradient *= self.mask
 
     def share(self):
-        held = 0
-        for i in range(self.parameters):
-            held += self.mask[i]
-            self.importance[i] = f32(self.mask[i]) * max(abs(self.w[i]), 1e-30)
+        held = np.count_nonzero(self.mask)
+        self.importance = self.mask * np.maximum(np.abs(self.w), 1e-30)
         self.rank()
-        self.prune(held)
+        for layer in range(self.layers):
+            self.set_mask(layer, self.held(layer) - self.moved(layer), self.held(layer), 0)
         self.pack_units(0, 0, held, 1.0)  # the weights as they were trained, with the old mask
         self.send_all()
-        self.regrow()
-
-    def prune(self, held: u32):
-        x = 1.5707964 * f32(self.round) / f32(self.rounds)
-        cosine = 1.0 - x * x / 2.0 * (1.0 - x * x / 12.0 * (1.0 - x * x / 30.0 * (1.0 - x * x / 56.0)))  # within 3e-5
-        for k in range(held):
-            i = self.order[held - 1 - k]
-            layer = self.layer_of(i)
-            if f32(self.dropped[layer]) < self.drop * cosine * cosine * f32(self.held(layer)):
-                self.dropped[layer] += 1
-                self.mask[i] = 0
-
-    def regrow(self):
-        self.importance = np.abs(self.work)
+        self.importance = (1 - self.mask) * np.maximum(np.abs(self.work), 1e-30)
         self.rank()
-        for k in range(self.parameters):
-            i = self.order[k]
-            layer = self.layer_of(i)
-            if self.mask[i] == 0 and self.regrown[layer] < self.dropped[layer]:
-                self.regrown[layer] += 1
-                self.mask[i] = 1
+        for layer in range(self.layers):
+            self.set_mask(layer, 0, self.moved(layer), 1)
+
+    def set_mask(self, layer: u32, first: u32, end: u32, value: u32):
+        """Set the mask of a layer's weights that have these ranks within it."""
+        places = np.flatnonzero((self.order >= self.layer_start(layer)) & (self.order < self.layer_end(layer)))
+        self.mask[self.order[places[first:end]]] = value
 
     def merge(self):
         for m in range(self.messages):
             self.work[:] = ABSENT
-            self.read(m, self.work)
-            for i in range(self.parameters):
-                if self.work[i] != ABSENT:
-                    self.holders[i] += 1
-                    self.w[i] += (self.work[i] - self.w[i]) / f32(self.holders[i])
+            self.read(m, self.work)  # Unlike `message`, this shows the gaps.
+            self.holders += self.work != ABSENT
+            self.w += np.where(self.work != ABSENT, (self.work - self.w) / self.holders, 0)
         self.w *= self.mask
 
     def held(self, layer: u32) -> u32:
-        return u32(self.density * f32(self.layer_end(layer) - self.layer_start(layer)))
+        return int(self.density * (self.layer_end(layer) - self.layer_start(layer)))
 
-    def layer_of(self, i: u32) -> u32:
-        layer = 0
-        while self.layer_end(layer) <= i:
-            layer += 1
-        return layer
+    def moved(self, layer: u32) -> u32:
+        return int(np.ceil(self.drop / 2 * (1 + np.cos(np.pi * self.round / self.rounds)) * self.held(layer)))

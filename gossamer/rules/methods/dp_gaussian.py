@@ -8,7 +8,9 @@ The running statistics of batch normalization stay on their node, as in FedBN. T
 in the units of a layer's input, so they would use up the whole bound if they were clipped together with the weights.
 """
 
-from gossamer.rules import f32, option, scratch, sqrt, u32
+import numpy as np
+
+from gossamer.rules import f32, option
 from gossamer.rules.methods.metropolis import Metropolis
 
 
@@ -18,51 +20,32 @@ class DpGaussian(Metropolis):
     assumes = ("symmetric graph", "secret noise")
     bound = option(f32, 1.0, low=0.0)  # the greatest L2 norm of a round's update
     noise = option(f32, 0.01, low=0.0)  # the standard deviation per coordinate, as a multiple of `bound`
-    received, move = scratch(f32, "parameters"), scratch(f32, "parameters")
 
     def share(self):
-        self.exchange_statistics()
         self.privatize()
-        self.pack(self.peers)
-        self.exchange_statistics()
-        self.send_all()
-
-    def exchange_statistics(self):
-        """Exchange the running statistics with the zeros in `move`, so that they are not seen until the next call."""
-        for layer in range(self.layers):
-            for i in range(self.layer_start(layer), self.bias_start(layer)):
-                if self.is_statistic(layer, i):
-                    held = self.w[i]
-                    self.w[i] = self.move[i]
-                    self.move[i] = held
-
-    def is_statistic(self, layer: u32, i: u32) -> bool:
-        """A batch normalization holds gamma, the mean and the variance of each channel, and then its biases."""
-        return self.is_batch_norm(layer) == 1 and i < self.bias_start(layer) and (i - self.layer_start(layer)) % 3 != 0
+        own = self.w.copy()
+        self.w[self.statistics()] = 0
+        super().share()
+        self.w = own
 
     def privatize(self):
-        squares = 0.0
-        for layer in range(self.layers):
-            for i in range(self.layer_start(layer), self.layer_end(layer)):
-                if not self.is_statistic(layer, i):
-                    squares += (self.w[i] - self.start[i]) * (self.w[i] - self.start[i])
-        scale = min(1.0, self.bound / sqrt(squares))
-        for layer in range(self.layers):
-            for i in range(self.layer_start(layer), self.layer_end(layer)):
-                if not self.is_statistic(layer, i):
-                    update = scale * (self.w[i] - self.start[i])
-                    self.w[i] = self.start[i] + update + self.noise * self.bound * self.normal()
+        is_local = self.statistics()
+        scale = self.bound / max(self.bound, np.linalg.norm(np.where(is_local, 0, self.w - self.start)), 1e-30)
+        noise = np.array([self.noise * self.bound * self.normal() for _ in range(self.parameters)])
+        self.w = np.where(is_local, self.w, self.start + scale * (self.w - self.start) + noise)
 
     def merge(self):
         if self.peers == 0:  # `share` was not called, and the next message would reveal this round's update
             self.privatize()
-        total = 0.0  # of the weights; above 1 if a peer sent several messages
-        for m in range(self.messages):
-            degree = self.read(m, self.received)
-            weight = self.metropolis_weight(degree)
-            total += weight
-            self.move += weight * (self.received - self.w)
+        move = np.zeros_like(self.w)
+        for m, weight in enumerate(self.mixing_weights()):
+            move += weight * (self.message(m) - self.w)
+        self.w += np.where(self.statistics(), 0, move)
+
+    def statistics(self):
+        """Return the mask of the running statistics, which follow each channel's scale in a batch normalization."""
+        mask = np.zeros(self.parameters, bool)
         for layer in range(self.layers):
-            for i in range(self.layer_start(layer), self.layer_end(layer)):
-                if not self.is_statistic(layer, i):
-                    self.w[i] += self.move[i] / max(1.0, total)
+            if self.is_batch_norm(layer):
+                mask[self.layer_start(layer) : self.bias_start(layer)].reshape(-1, 3)[:, 1:] = True
+        return mask

@@ -7,11 +7,32 @@ that there are as many coefficients as parameters.
 
 import numpy as np
 
-from gossamer.rules import Array, below, f32, kept, mul_div, scratch, u32
+from gossamer.rules import below, f32, kept, mul_div, scratch
 from gossamer.rules.methods.metropolis import Metropolis
 
 LEVELS = 4
 H0, H1, H2, H3 = 0.48296291, 0.83651630, 0.22414387, -0.12940952  # the low-pass filter
+PERCENTS = (10, 15, 20, 25, 30, 40, 100)  # A node sends one of these shares of its coefficients.
+
+
+def transform(x):
+    """Replace values by their coefficients, coarsest first. The last value of an odd level is left as it is."""
+    for level in range(LEVELS):
+        half = len(x) // 2 >> level
+        y = np.concatenate(([x[2 * half - 1]], x[: 2 * half], [x[0]]))  # periodic
+        a, b, c, d = y[:-2:2], y[1:-1:2], y[2::2], y[3::2]
+        x[:half] = H0 * a + H1 * b + H2 * c + H3 * d
+        x[half : 2 * half] = H3 * a - H2 * b + H1 * c - H0 * d
+
+
+def invert(x):
+    """Replace coefficients by their values."""
+    for level in range(LEVELS):
+        half = len(x) // 2 >> (LEVELS - 1 - level)
+        low = np.concatenate(([x[half - 1]], x[:half], [x[0]]))
+        high = np.concatenate(([x[2 * half - 1]], x[half : half + half], [x[half]]))
+        x[0 : 2 * half : 2] = H1 * low[1:-1] - H2 * high[1:-1] + H3 * low[:-2] - H0 * high[:-2]
+        x[1 : 2 * half : 2] = H2 * low[1:-1] + H1 * high[1:-1] + H0 * low[2:] + H3 * high[2:]
 
 
 class Jwins(Metropolis):
@@ -19,67 +40,30 @@ class Jwins(Metropolis):
 
     reference = kept(f32, 0.0, "parameters")  # each coefficient at the start of the round in which it was last sent
     started = kept(bool)
-    before, coefficients = scratch(f32, "parameters"), scratch(f32, "parameters")
-    work = scratch(f32, "parameters")
+    before = scratch(f32, "parameters")  # the coefficients at the start of this round
 
     def begin_round(self):
-        self.transform(self.w, self.before)
+        self.before = self.w
+        transform(self.before)
         if not self.started:
             self.reference = self.before
             self.started = True
 
     def share(self):
-        self.transform(self.w, self.coefficients)
-        self.importance = np.abs(self.coefficients - self.reference)
+        model = self.w.copy()
+        transform(self.w)  # In a message of `w`, the receiver's own coefficients fill the gaps.
+        self.importance = np.abs(self.w - self.reference)
         self.rank()
-        count = mul_div(self.draw_percent(), self.parameters, 100)
-        for k in range(count):
-            self.reference[self.order[k]] = self.before[self.order[k]]
-        self.pack_units(0, 0, count, self.peers, self.coefficients)
+        count = mul_div(PERCENTS[below(self.next(), len(PERCENTS))], self.parameters, 100)
+        self.reference[self.order[:count]] = self.before[self.order[:count]]
+        self.pack_units(0, 0, count, self.peers)
         self.send_all()
-
-    def draw_percent(self) -> u32:
-        """Draw one of 10, 15, 20, 25, 30, 40 and 100."""
-        k = below(self.next(), 7)
-        if k < 5:
-            return 10 + 5 * k
-        return 40 if k == 5 else 100
+        self.w = model
 
     def merge(self):
-        self.transform(self.w, self.coefficients)
-        self.w = self.coefficients
-        total = 0.0  # of the weights; above 1 if a peer sent several messages
-        for m in range(self.messages):
-            self.work = self.coefficients  # stands in for what the message lacks
-            degree = self.read(m, self.work)
-            weight = self.metropolis_weight(degree)
-            total += weight
-            self.w += weight * (self.work - self.coefficients)
-        if total > 1.0:
-            self.w = self.coefficients + (self.w - self.coefficients) / total
-        self.invert(self.w)
-
-    def transform(self, values: Array[f32], x: Array[f32]):
-        """Write the coefficients of `values` to x, coarsest first. The last value of an odd level is left as it is."""
-        x[:] = values
-        for level in range(LEVELS):
-            half = self.parameters >> (level + 1)
-            for k in range(half):
-                a = x[(2 * (k + half) - 1) % (2 * half)]
-                d = x[(2 * k + 2) % (2 * half)]
-                self.work[k] = H0 * a + H1 * x[2 * k] + H2 * x[2 * k + 1] + H3 * d
-                self.work[half + k] = H3 * a - H2 * x[2 * k] + H1 * x[2 * k + 1] - H0 * d
-            self.copy(self.work, x, 2 * half)
-
-    def invert(self, x: Array[f32]):
-        for level in range(LEVELS):
-            half = self.parameters >> (LEVELS - level)
-            for k in range(half):
-                left = (k + half - 1) % half
-                right = (k + 1) % half
-                self.work[2 * k] = H1 * x[k] - H2 * x[half + k] + H3 * x[left] - H0 * x[half + left]
-                self.work[2 * k + 1] = H2 * x[k] + H1 * x[half + k] + H0 * x[right] + H3 * x[half + right]
-            self.copy(self.work, x, 2 * half)
-
-    def copy(self, source: Array[f32], target: Array[f32], count: u32):
-        target[:count] = source[:count]
+        transform(self.w)
+        move = np.zeros_like(self.w)
+        for m, weight in enumerate(self.mixing_weights()):
+            move += weight * (self.message(m) - self.w)
+        self.w += move
+        invert(self.w)

@@ -3,6 +3,8 @@
 A node's own weight is the rest of its row. On an undirected graph W is symmetric, so mixing keeps the models' mean.
 """
 
+import numpy as np
+
 from gossamer.rules import Rules, f32
 
 
@@ -24,3 +26,9 @@ class Metropolis(Rules):
     def metropolis_weight(self, degree: f32) -> f32:
         """Return the weight of a neighbour that has this degree."""
         return 1 / (1 + max(self.peers, degree))
+
+    def mixing_weights(self):
+        """Return the weight of each waiting message. They sum to at most 1, even if a peer sent several."""
+        weights = np.array([self.metropolis_weight(self.field(m)) for m in range(self.messages)])
+        weights /= max(1.0, weights.sum())
+        return weights

@@ -19,8 +19,6 @@ class Pens(Rules):
     search_rounds = option(u32, 20)
     surplus = kept(f32, 0.0, "peers")  # how often a peer was picked, less what chance would give
     chosen = scratch(u16, "sampled")
-    losses = scratch(f32, "sampled")
-    mean = scratch(f32, "parameters")
 
     def most_messages(self):
         return self.sampled
@@ -34,14 +32,10 @@ class Pens(Rules):
 
     def draw_neighbour(self) -> u32:
         """Draw one of the peers with a surplus, or any peer if there is none."""
-        drawn = below(self.next(), self.peers)
-        found = 0
-        for place in range(self.peers):
-            if self.surplus[place] > 1e-3:
-                found += 1
-                if below(self.next(), found) == 0:
-                    drawn = place
-        return drawn
+        neighbours = np.flatnonzero(self.surplus > 1e-3)
+        if len(neighbours) == 0:
+            return below(self.next(), self.peers)
+        return neighbours[below(self.next(), len(neighbours))]
 
     def answer(self):
         self.pack(1.0)
@@ -50,26 +44,19 @@ class Pens(Rules):
                 self.send(place)
 
     def merge(self):
-        self.mean = self.w
+        picked = np.arange(self.messages)
         if self.round < self.search_rounds:
-            self.judge()
-        count = 1.0
-        for m in range(self.messages):
-            if self.is_picked(m):
-                self.read(m, self.w)
-                count += 1.0
-                self.mean += (self.w - self.mean) / count
-        self.w = self.mean
+            picked = np.argsort([self.loss_of(m) for m in range(self.messages)])[: self.top]
+            for m in range(self.messages):
+                self.surplus[self.sender(m)] += np.count_nonzero(picked == m) - len(picked) / self.messages
+        total = self.w.copy()
+        for m in picked:
+            total += self.message(m)
+        self.w = total / (1 + len(picked))
 
-    def judge(self):
-        for m in range(self.messages):
-            self.read(m, self.w)
-            self.losses[m] = min(3e38, self.validate())  # NaN counts as the worst loss
-        for m in range(self.messages):
-            chance = min(1.0, self.top / self.messages)
-            self.surplus[self.sender(m)] += (1.0 if self.is_picked(m) else 0.0) - chance
-
-    def is_picked(self, m: u32) -> bool:
-        loss = self.losses[m]
-        better = np.sum(self.losses[:m] <= loss) + np.sum(self.losses[m : self.messages] < loss)
-        return better < self.top
+    def loss_of(self, m: u32) -> f32:
+        own = self.w.copy()
+        self.w = self.message(m)
+        loss = self.validate()
+        self.w = own
+        return loss

@@ -15,7 +15,6 @@ class PushSum(Rules):
     pushes = option(u32, 0)  # to how many random peers a node sends in a round; 0: to all
     mass = kept(f32, 1.0, metric=True)
     chosen = scratch(u16, "peers")
-    received = scratch(f32, "parameters")
 
     def see_gradient(self):
         # Weight decay is part of the gradient, and the optimizer adds it once more.
@@ -30,6 +29,5 @@ class PushSum(Rules):
 
     def merge(self):
         for m in range(self.messages):
-            arrived = self.read(m, self.received)
-            self.mass += arrived
-            self.w += arrived / self.mass * (self.received - self.w)
+            self.mass += self.field(m)
+            self.w += self.field(m) / self.mass * (self.message(m) - self.w)

@@ -20,11 +20,9 @@ class QuasiGlobal(Metropolis):
     stride = kept(f32)  # the sum of the learning rates of that round's steps
 
     def begin_round(self):
-        for i in range(self.parameters):
-            if self.stride > 0.0:
-                direction = (self.previous[i] - self.w[i]) / self.stride
-                self.momentum[i] = self.mu * self.momentum[i] + (1.0 - self.mu) * direction
-            self.previous[i] = self.w[i]
+        if self.stride > 0.0:
+            self.momentum = self.mu * self.momentum + (1.0 - self.mu) * ((self.previous - self.w) / self.stride)
+        self.previous = self.w
         self.stride = 0.0
 
     def see_gradient(self):

@@ -5,43 +5,27 @@ model reaches every node with the same weight, one round later for each further 
 which keeps them within policy.max_norm. A lost message counts as no models.
 """
 
-from gossamer.rules import Rules, f32, kept, scratch
+from gossamer.rules import Rules, f32, kept
 
 
 class RelaySum(Rules):
     """RelaySGD: exact, delayed averages of all models over a tree."""
 
     assumes = ("tree", "lockstep", "fixed graph")
-    sums = kept(f32, 0.0, "peers * parameters")  # of the models behind each neighbour
+    sums = kept(f32, 0.0, ("peers", "parameters"))  # of the models behind each neighbour
     counts = kept(f32, 0.0, "peers")
-    total, message = scratch(f32, "parameters"), scratch(f32, "parameters")
 
     def share(self):
-        sums = self.sums.reshape(-1, self.parameters)
-        count = self.add_up()
+        total, count = self.w + sum(self.sums), 1 + sum(self.counts)
         for place in range(self.peers):
             others = count - self.counts[place]
-            self.message = (self.total - sums[place]) / others
-            self.pack(others, self.message)
+            self.pack(others, (total - self.sums[place]) / others)
             self.send(place)
 
     def merge(self):
-        sums = self.sums.reshape(-1, self.parameters)
-        sums[:] = 0
-        self.counts[: self.peers] = 0
+        self.sums[:] = 0
+        self.counts[:] = 0
         for m in range(self.messages):
-            place = self.sender(m)
-            self.counts[place] = self.read(m, self.message)
-            sums[place] = self.counts[place] * self.message
-        count = self.add_up()
-        self.w = self.total / count
-
-    def add_up(self) -> f32:
-        """Put the sum of the own and all relayed models into `total`, and return their number."""
-        sums = self.sums.reshape(-1, self.parameters)
-        count = 1.0
-        self.total = self.w
-        for place in range(self.peers):
-            count += self.counts[place]
-            self.total += sums[place]
-        return count
+            self.counts[self.sender(m)] = self.field(m)
+            self.sums[self.sender(m)] = self.field(m) * self.message(m)
+        self.w = (self.w + sum(self.sums)) / (1 + sum(self.counts))

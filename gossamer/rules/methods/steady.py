@@ -10,7 +10,9 @@ the averaging step as in ProxSkip (Mishchenko et al., ICML 2022, arXiv:2202.0935
 follows segmented gossip (Hu et al., 2019, arXiv:1908.07782). None of their proofs covers this combination.
 """
 
-from gossamer.rules import Rules, below, f32, kept, mul_div, option, scratch, sqrt, u32
+import numpy as np
+
+from gossamer.rules import Rules, below, f32, kept, mul_div, option, scratch, u32
 
 GOLDEN = 2654435769  # This is 2^32 divided by the golden ratio. Its multiples spread evenly over the u32 values.
 STAGGER = 77  # Successive pieces start this far apart in the sequence of receivers.
@@ -29,20 +31,14 @@ class Steady(Rules):
     bound = option(f32, 0.7, low=0.001)  # The largest norm of a corrected gradient.
     parts = "pieces"
     drift = kept(f32, 0.0, "parameters")
-    values = scratch(f32, "parameters")
     merged = scratch(f32, "pieces")  # How many copies of each piece were merged in this round.
 
     def most_messages(self):
         return (self.sends + 1) * min(self.peers, SENDERS_MAX)
 
     def see_gradient(self):
-        squares = 0.0
-        for i in range(self.parameters):
-            self.gradient[i] -= self.drift[i]
-            squares += self.gradient[i] * self.gradient[i]
-        norm = sqrt(squares)
-        if norm > self.bound:
-            self.gradient *= self.bound / norm
+        norm = np.linalg.norm(self.gradient - self.drift)
+        self.gradient = (self.gradient - self.drift) * (self.bound / max(self.bound, norm))
 
     def share(self):
         last = self.pieces - 1
@@ -56,35 +52,30 @@ class Steady(Rules):
         # On a full graph all nodes send a piece equally far around the circle of ids, so each receives it once.
         successor = 0
         for place in range(self.peers):
-            successor += u32(self.peer(place) < self.node)
+            successor += self.peer(place) < self.node
         distance = below((turn + 1 + STAGGER * piece) * GOLDEN, self.peers)
         self.pack_part(piece, f32(piece))  # The weight field tells the receiver which piece this is.
         self.send((successor + distance) % self.peers)
 
     def merge(self):
         self.drift *= 1.0 - self.fade
-        stride = self.rate * f32(self.local_steps)  # A constant gradient of 1 moves a weight this far in a round.
-        to_drift = 0.0
-        if stride > 0.0:
-            to_drift = self.gain / stride
+        stride = self.rate * self.local_steps  # A constant gradient of 1 moves a weight this far in a round.
+        to_drift = self.gain / stride if stride > 0.0 else 0.0
         for m in range(self.messages):
-            piece = u32(self.read(m, self.values))
+            piece = u32(self.field(m))
             self.merged[piece] += 1.0
             share = 1.0 / (1.0 + self.merged[piece])  # This gives the mean of the own piece and those received.
-            for i in range(self.edge(piece), self.edge(piece + 1)):
-                pull = share * (self.values[i] - self.w[i])
-                self.w[i] += pull
-                self.drift[i] += to_drift * pull
+            at = slice(self.edge(piece), self.edge(piece + 1))
+            own, theirs = self.w[at], self.message(m)[at]
+            self.drift[at] += to_drift * (share * (theirs - own))
+            own += share * (theirs - own)
         self.clear_drift_of_statistics()
 
     def clear_drift_of_statistics(self):
         # Running means and variances have no gradient to correct, and their size would dominate the norm.
         for layer in range(self.layers):
-            if self.is_batch_norm(layer) == 1:
-                first = self.layer_start(layer)
-                for k in range(self.bias_start(layer) - first):
-                    if k % 3 != 0:
-                        self.drift[first + k] = 0.0
+            if self.is_batch_norm(layer):
+                self.drift[self.layer_start(layer) : self.bias_start(layer)].reshape(-1, 3)[:, 1:] = 0
 
     def edge(self, piece: u32) -> u32:
         return mul_div(piece, self.parameters, self.pieces)

@@ -21,7 +21,6 @@ class TinyGistDfa(Rules):
     waiting = kept(u32, 0)
     sums = kept(f32, 0.0, "parameters")
     masses = kept(f32, 0.0, "parameters")
-    values = scratch(f32, "parameters")
 
     def most_messages(self):
         return 3 * self.sends + 6  # The mean is `sends`.
@@ -38,21 +37,17 @@ class TinyGistDfa(Rules):
 
     def merge(self):
         for m in range(self.messages):
-            self.values[:] = ABSENT
-            weight = self.read(m, self.values)
-            for i in range(self.parameters):
-                if self.values[i] != ABSENT:
-                    self.sums[i] += weight * self.values[i]
-                    self.masses[i] += weight
+            values = np.full_like(self.w, ABSENT)
+            weight = self.read(m, values)  # Unlike `message`, this shows the gaps.
+            self.sums += np.where(values != ABSENT, weight * values, 0)
+            self.masses += np.where(values != ABSENT, weight, 0)
         self.waiting += self.messages
         if self.waiting >= self.threshold:
             self.waiting = 0
             weight = self.merge_weight()
-            for i in range(self.parameters):
-                if self.masses[i] > 0.0:
-                    self.w[i] = (weight * self.w[i] + self.sums[i]) / (weight + self.masses[i])
-                self.sums[i] = 0.0
-                self.masses[i] = 0.0
+            self.w = np.where(self.masses > 0, (weight * self.w + self.sums) / (weight + self.masses), self.w)
+            self.sums[:] = 0
+            self.masses[:] = 0
 
 
 class TinyGistSdfa(TinyGistDfa):
@@ -65,8 +60,7 @@ class TinyGistSdfa(TinyGistDfa):
 
     def share(self):
         if self.reshuffle and self.segments > 1:
-            for i in range(self.parameters):
-                self.importance[i] = unit(self.next())
+            self.importance = [unit(self.next()) for _ in range(self.parameters)]
         else:
             self.importance = self.parameters - np.arange(self.parameters)
         self.rank()
