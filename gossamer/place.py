@@ -110,5 +110,5 @@ class Place(Protocol):
         ...
 
     def weights(self) -> NDArray[np.float32] | None:
-        """Return the weights [P, N], or None where they cannot be read."""
+        """Return the models that the nodes test (SPEC.md 14.9), [P, N], or None where they cannot be read."""
         ...

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -19,6 +19,7 @@ from gossamer.timing._clock import Clock
 from gossamer.timing._cost import capacities_j
 from gossamer.timing._network import Counts
 from gossamer.timing._workload import Workload
+from gossamer.twin_sim.watching import NodeStates, watch
 
 
 def with_batteries(place: Place, job: Job, folder: Path, workload: Workload | None = None) -> Place:
@@ -78,6 +79,9 @@ class _OnBatteries:
         rows = self._place.round(r)
         self._spend(r, self._clock.price(Counts.of_rows([rows], self._workload), r).all_joules[0])
         return rows
+
+    def watch(self, wanted: Callable[[int], bool]) -> Callable[[int], NodeStates]:
+        return watch(self._place, wanted)
 
     def save(self) -> None:
         self._place.save()

@@ -9,11 +9,13 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, declarations
 from gossamer.rules import Rules, RulesFaultError
 from gossamer.rules._drafts.program import Draft
 from gossamer.rules._drafts.runner import Runner
+from gossamer.rules._kept import Fields
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE
 from gossamer.rules.author import F32, State
 from gossamer.rules.program import layers_of
@@ -175,12 +177,16 @@ class DraftCalls:
         texts: Mapping[str, str | None] = {
             "name": draft.name,
             "sets_steps_at": draft.sets_steps_at,
+            "scored_at": draft.scored_at,
             **{f"{entry}_writes_at": where for entry, where in draft._blamed.items()},
         }
         pointers = {name: self._ffi.new("char[]", text.encode()) for name, text in texts.items() if text}
         pointers["metrics"] = self._ffi.new("uint32_t[]", list(range(count)))
         functions: dict[str, Any] = {"kept_bytes": lambda view: 4 * count, "scratch_bytes": lambda view: 0}
         functions |= {entry: partial(self._enter, entry) for entry in draft.entries}
+        if draft.scored:
+            functions["scored"] = partial(self._scored, draft.scored)
+            row.trains_scored = draft.trains_scored
         for name, function in functions.items():
             pointers[name] = self._ffi.callback(self._ffi.typeof(getattr(row, name)), function)
         if draft.needs["needs_targets"]:
@@ -190,6 +196,21 @@ class DraftCalls:
         self._held.append(pointers)
         for name, value in {**pointers, **draft.needs, "hash": draft.hash, "metric_count": count}.items():
             setattr(row, name, value)
+
+    def fields(self, node: int) -> Fields:
+        """Return what a node's instance keeps."""
+        return self._nodes[node][0].fields() if node in self._nodes else {}
+
+    def _scored(self, name: str, view: Any) -> Any:
+        """Return the address of a node's scored array, which its runner keeps alive until the next call."""
+        if view.id not in self._nodes:
+            return self._ffi.NULL
+        find = partial(self._nodes[view.id][0].scored, name)
+        try:
+            array = find()  # This runs none of the author's methods, so the node need not wait for its turn.
+        except CoreError:
+            array = self._schedule(view.id, find)  # An error can reach the caller only in this way.
+        return self._ffi.NULL if array is None else self._ffi.cast("float *", array.ctypes.data)
 
     def _enter(self, entry: str, view: Any, *given: Any) -> float | None:
         runner, core = self._nodes.get(view.id, (None, None))

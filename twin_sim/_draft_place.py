@@ -25,6 +25,7 @@ from gossamer.job import Job
 from gossamer.place import Place, Row, Tell
 from gossamer.record import is_run, read_run
 from gossamer.rules._drafts.program import Draft
+from gossamer.twin_sim.watching import NodeStates, watch
 
 if TYPE_CHECKING:
     from gossamer.twin_sim.events import EventPlace
@@ -85,6 +86,10 @@ class DraftPlace:
     def keep_weights(self, wanted: Callable[[int], bool]) -> Callable[[int], NDArray[np.float32]]:
         """Do what the place of free-running nodes does."""
         return cast("EventPlace", self._place).keep_weights(wanted)
+
+    def watch(self, wanted: Callable[[int], bool]) -> Callable[[int], NodeStates]:
+        """Watch the inner place."""
+        return watch(self._place, wanted)
 
     def save(self) -> None:
         """Do nothing."""

@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from gossamer._network.frames import Frames, FrameTable
 from gossamer.job import Job
 from gossamer.native._core import core_path
+from gossamer.rules._kept import Fields
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 Request = tuple[Callable[[], Any], Future[Any]]
@@ -58,6 +59,9 @@ class DraftNodes(NativeNodes):
             calls.fill(getattr(table, role))
         self._rules = self._ffi.cast("void *", table)
         super().open(slots)
+
+    def _fields(self, node: int, role: str) -> Fields:
+        return self._calls[role].fields(node) if role in self._calls else super()._fields(node, role)
 
     def _call(self, node: int, call: Callable[[], Any]) -> Any:
         """Run the author's code for a node, which the core has asked for on any thread."""

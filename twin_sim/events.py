@@ -10,9 +10,9 @@ import math
 import secrets
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from types import TracebackType
-from typing import Any, Final, Protocol, Self
+from typing import Any, Final, NamedTuple, Protocol, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,6 +26,7 @@ from gossamer.link._in_process import InProcess
 from gossamer.link._states import StateLog
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
+from gossamer.rules._kept import Fields
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.image import shard_bytes
 from gossamer.spec.wire import Header
@@ -33,9 +34,18 @@ from gossamer.timing._timeline import Timeline
 from gossamer.timing._workload import Workload
 from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
+from gossamer.twin_sim.watching import NodeStates
 
 _ROUND: Final = int(MessageType.ROUND)
 _COMMIT: Final = int(MessageType.COMMIT)
+
+
+class _Watched(NamedTuple):
+    """Copies of a node's state in one round."""
+
+    before_merge: NDArray[np.float32]
+    after_merge: NDArray[np.float32]
+    kept: Fields
 
 
 class Pace(Protocol):
@@ -52,6 +62,7 @@ class VirtualTime(EventClock, InProcess):
     def __init__(self, nodes: NativeNodes, speeds: Timeline | Pace, timetable: Timetable) -> None:
         super().__init__()
         self.on_commit: Callable[[int, int], None] | None = None  # is told each node and round that will be reported
+        self.on_shared: Callable[[int, int], None] | None = None  # is told each node and round after its sharing
         self.chooses_steps = False  # whether a `Timeline` must be told the steps of each round
         self._nodes = nodes
         self._speeds = speeds
@@ -71,6 +82,8 @@ class VirtualTime(EventClock, InProcess):
                 self._events.put(when_s, (node, answers if done else None))
             if self.on_commit is not None and head.type == _COMMIT and done:
                 self.on_commit(node, head.round)
+            if self.on_shared is not None and head.type == _ROUND and done:
+                self.on_shared(node, head.round)
 
     def deliver(self, table: FrameTable, frames: Frames) -> None:
         """Let nodes take data frames now. Their time is charged at COMMIT."""
@@ -115,10 +128,16 @@ class EventPlace:
         speeds = pace or Timeline(job, workload)
         self._time = VirtualTime(self._nodes, speeds, timetable)
         self._time.chooses_steps = chooses_steps(job.experiment)
-        self._leaving = {absence.node for absence in job.experiment.churn.absent or () if absence.returns_s is None}
-        self._reported: dict[int, NDArray[np.float32]] = {}  # The last reported weights of the nodes that leave.
+        # The nodes whose model can change after their last report, such as those that leave within a round.
+        self._unsettled = {absence.node for absence in job.experiment.churn.absent or () if absence.returns_s is None}
+        programs = job.experiment.policy.program, job.experiment.schedule.program
+        if any(program and program.scored for program in programs):  # `heard` can change that array after a report.
+            self._unsettled = set(range(job.experiment.experiment.nodes))
+        self._watched: defaultdict[int, dict[int, _Watched]] = defaultdict(dict)  # by round and node
+        self._reported: dict[int, NDArray[np.float32]] = {}  # Their last reported models.
         self._is_wanted: Callable[[int], bool] = lambda number: False
         self._kept: defaultdict[int, dict[int, NDArray[np.float32]]] = defaultdict(dict)
+        self._before_merge: dict[int, NDArray[np.float32]] = {}  # of the nodes that are in a watched round
         self._time.on_commit = self._keep
         self._medium = medium_of(job, timetable)
         nodes = job.experiment.experiment.nodes
@@ -153,7 +172,7 @@ class EventPlace:
         for node in range(nodes):
             self._nodes.preload(node, shard_bytes(node, *self._job.shards[node], int(self._job.config["feature_type"])))
         first = self._coordinator.start(0)
-        self._reported = {node: self._nodes.weights_of(node).copy() for node in self._leaving}
+        self._reported = {node: self._nodes.weights_of(node).copy() for node in self._unsettled}
         return first
 
     def round(self, r: int) -> list[Row]:
@@ -165,6 +184,32 @@ class EventPlace:
         self._is_wanted = wanted
         return lambda number: self._weights_with(self._reported | self._kept.pop(number, {}))
 
+    def watch(self, wanted: Callable[[int], bool]) -> Callable[[int], NodeStates]:
+        """Do what `gossamer.twin_sim.watching.watch` does. Nodes run ahead, so all is copied as each ends the round."""
+
+        def note_shared(node: int, number: int) -> None:
+            self._before_merge.pop(node, None)  # The node may have abandoned its last round.
+            if wanted(number):
+                self._before_merge[node] = self._nodes.w_of(node).copy()
+
+        def states(number: int) -> NodeStates:
+            ended = self._watched.pop(number, {})
+            ids = range(self._job.experiment.experiment.nodes)
+            nodes = cache(lambda: [ended.get(node) or self._copy_of(node) for node in ids])
+            return NodeStates(
+                lambda: np.array([one.before_merge for one in nodes()]).T,
+                lambda: np.array([one.after_merge for one in nodes()]).T,
+                lambda: [one.kept for one in nodes()],
+            )
+
+        self._time.on_shared = note_shared
+        return states
+
+    def _copy_of(self, node: int, before_merge: NDArray[np.float32] | None = None) -> _Watched:
+        w = self._nodes.w_of(node).copy()
+        kept = {name: array.copy() for name, array in self._nodes.fields_of(node).items()}
+        return _Watched(w if before_merge is None else before_merge, w, kept)
+
     def save(self) -> None:
         """Do nothing: a run begins anew."""
 
@@ -173,10 +218,12 @@ class EventPlace:
         return self._weights_with(self._reported)
 
     def _keep(self, node: int, number: int) -> None:
-        if node in self._leaving:
+        if node in self._unsettled:
             self._reported[node] = self._nodes.weights_of(node).copy()
         if self._is_wanted(number):
             self._kept[number][node] = self._nodes.weights_of(node).copy()
+        if (before_merge := self._before_merge.pop(node, None)) is not None:
+            self._watched[number][node] = self._copy_of(node, before_merge)
 
     def _weights_with(self, columns: Mapping[int, NDArray[np.float32]]) -> NDArray[np.float32]:
         weights = self._nodes.weights()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -19,6 +19,7 @@ from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import node_parts
 from gossamer.twin_sim.native_rounds import NativeCoordinator
 from gossamer.twin_sim.state import StateFile
+from gossamer.twin_sim.watching import NodeStates
 
 
 class NativePlace:
@@ -26,11 +27,13 @@ class NativePlace:
 
     def __init__(self, job: Job, run_dir: Path, threads: int | None = None) -> None:
         self._job = job
+        self._ids = range(job.experiment.experiment.nodes)
         self._state = StateFile(run_dir / "state" / "native.npz")
         self._key = secrets.token_bytes(KEY_BYTES)
         self._nodes = nodes_for(job, self._key, threads)
         self._coordinator: NativeCoordinator | None = None
         self._rounds_done = 0
+        self._is_watched: Callable[[int], bool] = lambda number: False
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -54,6 +57,7 @@ class NativePlace:
         nodes = self._job.experiment.experiment.nodes
         self._nodes.open([(b"", b"")] * nodes if stored is None else stored_slots(stored))
         self._coordinator = NativeCoordinator(self._job, self._nodes, self._key)
+        self._coordinator.on_shared = self._note_shared
         rounds = 0 if stored is None else int(stored["rounds_done"])
         self._rounds_done = self._coordinator.start(rounds)
         if self._rounds_done and stored is not None:
@@ -82,5 +86,19 @@ class NativePlace:
         )
 
     def weights(self) -> NDArray[np.float32]:
-        """Return a copy of all weights, [P, N]."""
+        """Return a copy of the models that the nodes test, [P, N]."""
         return self._nodes.weights()
+
+    def watch(self, wanted: Callable[[int], bool]) -> Callable[[int], NodeStates]:
+        """Do what `gossamer.twin_sim.watching.watch` does."""
+        self._is_watched = wanted
+        return lambda number: NodeStates(
+            lambda: self._before_merge, self._w, lambda: list(map(self._nodes.fields_of, self._ids))
+        )
+
+    def _note_shared(self, number: int) -> None:
+        if self._is_watched(number):
+            self._before_merge = self._w()
+
+    def _w(self) -> NDArray[np.float32]:
+        return np.array(list(map(self._nodes.w_of, self._ids))).T

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -46,6 +46,7 @@ class NativeCoordinator(Coordinator):
             from gossamer.twin_sim._attacks.in_native import NativeAttack
 
             self._attack = NativeAttack(job, nodes)
+        self.on_shared: Callable[[int], None] = lambda number: None  # is told a round in which all have shared
 
     def round(self, number: int) -> Sequence[Row]:
         """Run one round; return a row a node. Raises CoreError, which names the node."""
@@ -61,10 +62,15 @@ class NativeCoordinator(Coordinator):
         if (charges := self._job.plan.batteries.charge) is not None:
             self._nodes.set_charges(charges)
         self._check(self._nodes.ask(MessageType.ROUND, number, present, self._dialogue.next_seqs(), peers))
+        self.on_shared(number)
         if self._settings.pulls_parts:
             self._carry_and_ask(MessageType.SYNC, number, here, lost)
         self._carry_and_ask(MessageType.COMMIT, number, here, lost)
         return self._rows(here, lost)
+
+    def _train(self, present: list[int]) -> None:
+        super()._train(present)
+        self.on_shared(self._dialogue.round)
 
     def _provide(self, shards: dict[int, bytes], held: dict[int, int], room: int) -> dict[int, int]:
         for node in held:

@@ -16,6 +16,7 @@ from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.rules import Node, Program, RulesFaultError
+from gossamer.rules._kept import Fields
 from gossamer.rules._sharing import Policy, Round
 from gossamer.rules.author import Message, Packed
 from gossamer.spec.array_message import is_rejected
@@ -29,6 +30,7 @@ from gossamer.spec.sharing import Messages, Parts, encode
 from gossamer.spec.topology import place_of
 from gossamer.twin_sim._broadcasts import broadcast, contents_of
 from gossamer.twin_sim._rules_engine import NodeEngine
+from gossamer.twin_sim._scored import renew_statistics
 from gossamer.twin_sim.samples import Samples
 
 
@@ -110,8 +112,10 @@ class OwnRules(Policy):
         try:
             return node.call(entry, *given)
         except RulesFaultError as fault:
-            where = f"node {number}, round {self._round}"
-            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, "correct it", str(fault)) from fault
+            raise self._error(number, fault) from fault
+
+    def _error(self, number: int, fault: RulesFaultError) -> CoreError:
+        return CoreError(CORE_ERRORS["RULES_FAULT"][0], f"node {number}, round {self._round}", "correct it", str(fault))
 
     def _at(self, entry: str) -> Iterator[list[Node]]:
         """Give the nodes of each program that has a function, those of [schedule] first."""
@@ -208,6 +212,29 @@ class OwnRules(Policy):
         for number in who:
             self._sharing[number].begin(rate=rate[number])
             self._engines[-1][number].w = state.w[:, number]
+
+    def scored(self) -> dict[int, F32]:
+        """Return the scored arrays that have been filled, by node (SPEC.md 14.9)."""
+        for program, nodes in zip(self._programs, self._nodes, strict=True):
+            if program.scored:
+                arrays = enumerate(node.scored(program.scored) for node in nodes)
+                return {number: array for number, array in arrays if array is not None and array.any()}
+        return {}
+
+    def finish_scored(self, present: Bool) -> None:
+        """Give the scored arrays of the present nodes their running statistics, and check them. Raises CoreError."""
+        for number, array in self.scored().items():
+            program = next(program for program in self._programs if program.scored)
+            engine = self._engines[0][number]
+            if present[number] and program.trains_scored:
+                renew_statistics(self._settings, engine.network, engine.samples, self._round, number, array)
+            if present[number] and not np.isfinite(array).all():
+                raise self._error(number, RulesFaultError("SCORED", program.scored_at))
+
+    def fields_of(self, number: int) -> Fields:
+        """Return what a node's rules keep. A field of the policy hides the schedule's of the same name."""
+        peer_ids = self._peers[:, number].tolist()
+        return {name: one for nodes in self._nodes for name, one in nodes[number].fields(peer_ids).items()}
 
     def report(self, rows: list[Row]) -> None:
         """Add the kept fields that are metrics, and steps that rules chose, to the rows of present nodes."""

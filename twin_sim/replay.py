@@ -55,8 +55,8 @@ def _judge(run: Run, nodes: NativeNodes, reports: Iterator[tuple[int, int, Metri
         if round_ >= ends[node]:  # it was ahead when the run was interrupted
             continue
         differs = np.flatnonzero(run.tensor_crcs[round_, node] != report.tensor_crcs)
-        if len(differs):
-            tensor = run.experiment.network.tensors[differs[0]][0]
+        if len(differs) or run.columns["weights_crc"][round_, node] != report.words["weights_crc"]:
+            tensor = run.experiment.network.tensors[differs[0]][0] if len(differs) else "weights"
             return Replayed(equal, recorded, Parting(round_, node, tensor, 1), None)
         equal += 1
         if round_ + 1 == ends[node]:

@@ -23,7 +23,9 @@ class _Native(NativePlace):
 
 class _Numpy(LockstepPlace):
     def replace_weights(self, weights: F32) -> None:
-        self._w[:] = weights
+        scored = self._scored()
+        for node, column in enumerate(weights.T):
+            scored.get(node, self._w[:, node])[:] = column
 
 
 class Steered:

@@ -144,16 +144,17 @@ gs_err_t gs_node_tell_error(gs_node_t *node, gs_err_t err);
 /* Send a message to `dst` in as many frames as it takes; counts data frames. */
 void gs_node_send(gs_node_t *node, uint8_t type, uint16_t dst, const uint8_t *payload, size_t len);
 
-/* gs_nn_measure with the node's weights and memory. */
-static inline void gs_node_measure(gs_node_t *node, const gs_batch_t *batch, float *loss, float sums[GS_SUMS])
+/* gs_nn_measure with the node's memory. */
+static inline void gs_node_measure(gs_node_t *node, const float *w, const gs_batch_t *batch, float *loss,
+                                   float sums[GS_SUMS])
 {
 #if GS_LANES > 1
     if (node->transposed) {
-        gs_perceptron_measure(&node->config.model, node->w, batch, loss, sums, node->scratch, node->transposed);
+        gs_perceptron_measure(&node->config.model, w, batch, loss, sums, node->scratch, node->transposed);
         return;
     }
 #endif
-    gs_nn_measure(&node->config.model, node->w, batch, loss, sums, node->scratch);
+    gs_nn_measure(&node->config.model, w, batch, loss, sums, node->scratch);
 }
 
 /* Write the gradient of the task's loss for this local step's batch, with the step's dropout; returns the loss. */

@@ -19,6 +19,11 @@ static bool is_tested(const gs_node_t *node)
     return (node->round + 1) % node->config.eval_every == 0 || node->round + 1 == node->config.rounds;
 }
 
+static const float *tested_model(const gs_node_t *node)
+{
+    return gs_rules_exist(&node->config) ? gs_rules_model(node) : node->w;
+}
+
 /* The word of METRICS for some samples: how many were classified correctly or, of other tasks, the score as bits. */
 static uint32_t score_word(const gs_model_t *model, const float sums[GS_SUMS], uint32_t samples)
 {
@@ -49,8 +54,10 @@ static void make_report(gs_node_t *node)
     if (lender) {
         lender->finish_crcs(lender);
     }
-    words[GS_METRIC_WEIGHTS_CRC] =
-        lender ? lender->weights_crc : gs_crc32(0, node->w, config->model.parameters * sizeof(float));
+    const float *tested = tested_model(node);
+    words[GS_METRIC_WEIGHTS_CRC] = lender && tested == node->w
+                                       ? lender->weights_crc
+                                       : gs_crc32(0, tested, config->model.parameters * sizeof(float));
     words[GS_METRIC_VAL_CORRECT] = score_word(&config->model, node->val_sums, node->n_val);
     words[GS_METRIC_VAL_COUNT] = node->n_val;
     words[GS_METRIC_TEST_COUNT] = is_tested(node) ? config->test_count : 0;
@@ -418,10 +425,16 @@ static void merge(gs_node_t *node)
 static void evaluate_some(gs_node_t *node)
 {
     const gs_config_t *config = &node->config;
+    if (gs_rules_exist(config) && (node->cursor == 0 || !is_tested(node))) { /* This is the phase's first step. */
+        gs_rules_finish_model(node, next_batch);
+        if (gs_rules_failed(node)) {
+            return;
+        }
+    }
     const uint32_t count = gs_node_measured_at_once(node, config->test_count - node->cursor);
     if (count) {
         const gs_batch_t batch = {&config->test, NULL, node->cursor, count, NULL};
-        gs_node_measure(node, &batch, &node->test_loss, node->test_sums);
+        gs_node_measure(node, tested_model(node), &batch, &node->test_loss, node->test_sums);
         node->cursor += count;
         if (node->cursor < config->test_count) {
             return;

@@ -31,7 +31,7 @@ bool gs_node_validate_some(gs_node_t *node, uint32_t *cursor, float *loss, float
 {
     const uint32_t count = gs_node_measured_at_once(node, node->n_val - *cursor);
     const gs_batch_t batch = {&node->samples, node->lists + *cursor, 0, count, NULL};
-    gs_node_measure(node, &batch, loss, sums);
+    gs_node_measure(node, node->w, &batch, loss, sums);
     *cursor += count;
     if (*cursor < node->n_val) {
         return false;

@@ -77,6 +77,9 @@ def _conflicts_of_classes(policy: Program, schedule: Program) -> Iterator[Findin
     if "backward" in policy.uses and "see_gradient" in schedule.entries:
         what = f"{policy.name} calls backward(), which would discard the gradient that {schedule.name} leaves"
         yield ("schedule", "policy"), what, "write the whole loss in one of the two classes"
+    if policy.scored and schedule.scored:
+        what = f"{policy.name} and {schedule.name} both set `scored`, but a node reports one model"
+        yield ("schedule", "policy"), what, "remove it from one of them"
     seen = sorted(_OF_SAMPLES & {*schedule.uses, *schedule.entries})
     if schedule.sets_samples and seen and "secret noise" in assumed_by(policy):
         what = (

@@ -357,8 +357,7 @@ class Coordinator:
         lost = np.zeros(self._settings.nodes, np.int64)
         self._begin_round(number)
         self._tell_peers(number, present)
-        self._exchange.train({node: self._round_payload(node) for node in present})
-        self._bring_back(self._repeat)
+        self._train(present)
         if self._settings.pulls_parts:
             self._exchange.deliver(self._through(self._present(number), lost))
             self._exchange.answer_pulls(self._present_nodes(number))
@@ -380,6 +379,11 @@ class Coordinator:
         self._committed = number
         self._last_seqs.clear()
         self._exchange = self._new_exchange()
+
+    def _train(self, present: list[int]) -> None:
+        """Let the nodes train and share."""
+        self._exchange.train({node: self._round_payload(node) for node in present})
+        self._bring_back(self._repeat)
 
     def _round_payload(self, node: int) -> bytes:
         charge = self._job.plan.batteries.charge

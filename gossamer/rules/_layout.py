@@ -11,6 +11,8 @@ import numpy as np
 from gossamer.rules import _tree as tree
 from gossamer.rules._checking.sends import sends_to_all, sparse_packs
 from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.scored import scored_of
+from gossamer.rules._reading.texts import problem_at
 from gossamer.rules._table import BY_SAMPLE, PACKS
 from gossamer.rules._whole.ranges import carried_place
 from gossamer.rules.declare import ROUNDS_MAX, TYPE_NAMES, Declared
@@ -136,6 +138,19 @@ def sets_steps_at(read: ReadClass) -> str | None:
     if len(places) > 1:
         return f"{read.sources['begin_round'].file}:{read.authors['begin_round'].function.lineno}"
     return places.pop() if places else None
+
+
+def scored_at(read: ReadClass) -> str | None:
+    """Return file and line where a class names its scored array, if it has one."""
+    if scored_of(read.cls) is None:
+        return None
+    place = problem_at(read.texts, "scored", "", "")
+    return f"{place.file}:{place.line}"
+
+
+def trains_scored(read: ReadClass, used: frozenset[str]) -> bool:
+    """Tell whether a class has a scored array and computes further gradients, as for training a second model."""
+    return scored_of(read.cls) is not None and not used.isdisjoint(("compute", "backward"))
 
 
 def may_empty_shard(read: ReadClass) -> bool:

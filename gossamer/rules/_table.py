@@ -125,7 +125,7 @@ _ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", 
 YIELDING: Final = _ANYWHERE | {
     *("node", "lies", "layers", "batch", "messages", "weight_decay", "gradient", *BY_SAMPLE),
     *("local_steps", "charge", "arrived", "backward", "validated_success", "message", "field", "send_all"),
-    *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge"),
+    *("normal", "read", "sender", "compute", "validate", "see_gradient", "merge", "scored"),
 }
 
 # Verbs that change nothing that rules can see; the others need a statement of their own.

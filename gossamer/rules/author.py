@@ -133,6 +133,8 @@ class Rules:
     """Whether all other nodes are peers, regardless of the topology."""
     parts: ClassVar[int | str] = 1
     """The number of parts that the model is divided into for sending, or the name of an option that holds it."""
+    scored: ClassVar[str | None] = None
+    """The name of a kept array of the model's size that is tested, reported and exported instead of `w`."""
 
     peers: np.uint32
     """The number of the node's peers in this round. They have the places 0, 1, ... in the order of their ids."""

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.rules._bindings import WITH_HOME, return_home
+from gossamer.rules._kept import Fields, as_seen
 from gossamer.rules._layout import arrays, by_peers, count, has_places, metrics, singles
 from gossamer.rules._reading.classes import ReadClass, has_own
 from gossamer.rules._table import ARRAYS, FACTS, YIELDING
@@ -80,7 +81,7 @@ class Node:
         """
         self._state.waiting = ()
         if self._by_places:
-            self._fit(self._places())
+            self._fit(self._places(int(self._rules.peers), self._state.peer_ids))
         if name == "merge":
             self._state.waiting, values = values[0], ()
             self.begin(messages=len(self._state.waiting))
@@ -110,10 +111,10 @@ class Node:
             raise RulesFaultError("LOCAL_STEPS", self._state.sets_steps_at)
         return None if result is None else settled(result)
 
-    def _places(self) -> int:
+    def _places(self, peers: int, peer_ids: Sequence[int]) -> int:
         """Return the size "peers". It includes the nodes that only send to this one if the class gets their places."""
-        places = int(self._rules.peers)
-        while self._meets_sources and source_at(self._state.peer_ids, places) is not None:
+        places = peers
+        while self._meets_sources and source_at(peer_ids, places) is not None:
             places += 1
         return places
 
@@ -191,6 +192,16 @@ class Node:
         names = [*singles(self._read, "kept"), *arrays(self._read, "kept")]
         self._fit(self._known["peers_max"])
         return {name: _settled(np.array(getattr(self._rules, name))) for name in names}
+
+    def fields(self, peer_ids: Sequence[int]) -> Fields:
+        """Return the kept fields as the rules see them. The node's list of peers may be padded with -1."""
+        places = self._places(sum(peer >= 0 for peer in peer_ids), peer_ids)
+        return as_seen(self._read, self.kept(), self._known, places)
+
+    def scored(self, name: str) -> NDArray[np.float32] | None:
+        """Return the scored array itself, [P], or None if a draft has not assigned it yet."""
+        array: NDArray[np.float32] = getattr(self._rules, name)
+        return array
 
     def metrics(self) -> dict[str, float]:
         """Return the kept fields that are metrics."""

@@ -33,14 +33,17 @@ from gossamer.rules._layout import (
     metrics,
     needs,
     option_words,
+    scored_at,
     sets_steps_at,
     temporary_bytes,
+    trains_scored,
     uses,
 )
 from gossamer.rules._limits import memory_bytes_max
 from gossamer.rules._python.form import python_form
 from gossamer.rules._reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, read_class
 from gossamer.rules._reading.file import RuleFile, read_text
+from gossamer.rules._reading.scored import scored_of
 from gossamer.rules._reading.texts import problem_at
 from gossamer.rules._reading.without_running import is_trusted
 from gossamer.rules._table import BY_SAMPLE
@@ -126,6 +129,7 @@ class Program:
         self.prints = any(author.rewrites.prints for author in read.authors.values())
         self.sends_arrays = bool(read.sent)
         self.everybody = bool(read.cls.everybody)
+        self.scored, self.scored_at = scored_of(read.cls), scored_at(read)
 
     def __reduce__(self) -> Any:
         """Travel to another process as the name of a file, which is read anew there, with the same constants."""
@@ -146,6 +150,7 @@ class Program:
         for name, values in read.tables.items():
             canonical = np.where(np.isnan(values), np.float32("nan"), values) if values.dtype.kind == "f" else values
             meant += f" {name} {canonical.astype(values.dtype.newbyteorder('<')).tobytes().hex()}"
+        meant += f" scored {self.scored}" if self.scored else ""
         found = hash_of(meant + "".join(f" {name}" for name in self.metrics))
         return RELEASED_HASHES.get(found, found)
 
@@ -153,6 +158,11 @@ class Program:
     def tells_peers_apart(self) -> bool:
         """Whether the class asks which peer a message is from, or keeps something for each peer."""
         return bool("heard" in self.entries or self.needs["needs_senders"] or any(by_peers(self.read)))
+
+    @property
+    def trains_scored(self) -> bool:
+        """Whether the scored array counts as a model that the class trains, which gets its own running statistics."""
+        return trains_scored(self.read, self.uses)
 
     @property
     def varies_steps(self) -> bool:

@@ -15,6 +15,7 @@ from gossamer.rules._scores import ScoreSource, score_of
 from gossamer.spec._roles import Method
 from gossamer.spec.constants import (
     HEADER_BYTES,
+    SCORED_SAMPLES,
     SEGMENT_HEADER_BYTES,
     SLICE_HEADER_BYTES,
     STATISTIC_BITS,
@@ -289,6 +290,8 @@ class Costs:
         work["crc.byte"] += 8 * self._parameters
         work["report"] += 1
         work.add(self._control(1))
+        if self.rules is not None and self.rules.trains_scored and len(self.settings.model.statistics):
+            work.add(self._gradient(self.settings.model), -(-SCORED_SAMPLES // self.settings.batch))
         return work
 
     @property

@@ -102,6 +102,7 @@ class Rehearsal:
         self.ranks = policy is not None and policy.ranks
         self.merges = policy is not None and "merge" in policy.entries
         self.learns = any(program.learns for program in self._programs.values())
+        self.trains_scored = any(program.trains_scored for program in self._programs.values())
         self.habits = lru_cache(None)(self._rehearse)
 
     @classmethod

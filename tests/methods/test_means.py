@@ -45,7 +45,7 @@ def weights_seen(folder: Path, name: str, **options: Any) -> np.ndarray:
         "time": {"checkpoint_every": 0},  # They would take equally long on all nodes.
         "faults": slow if is_free else {},
     }
-    gs.run(experiment, out=folder, show=False, threads=1, callback=lambda view: seen.append(view.weights.copy()))
+    gs.run(experiment, out=folder, show=False, threads=1, callback=lambda view: seen.append(view.weights_after_merge))
     return np.array(seen)
 
 

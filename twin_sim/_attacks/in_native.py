@@ -32,14 +32,14 @@ class NativeAttack:
         listed = nodes.outgoing()
         rows = np.flatnonzero(listed["type"] == MessageType.SEGMENT)
         src, dst, payload = (listed[name][rows].astype(np.int64) for name in ("src", "dst", "payload"))
-        gaps = partial(attacker.gaps, nodes.weights_of)
+        gaps = partial(attacker.gaps, nodes.w_of)
 
         def read(row: int) -> Content:
             values = gaps(int(src[row]))
             field, covered = nodes.read(int(rows[row]), values)
             return Content(field, values, covered)
 
-        found = attacker.forge(Traffic(number, src, dst, payload, read, nodes.weights_of, gaps))
+        found = attacker.forge(Traffic(number, src, dst, payload, read, nodes.w_of, gaps))
         forged = {int(rows[row]): content for row, content in found.items()}
         for liar in np.unique(listed["src"][list(forged)]).tolist():
             self._send_anew(liar, listed, forged)

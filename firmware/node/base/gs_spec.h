@@ -47,6 +47,7 @@
 #define GS_RUN_ID_SHIFT 8u
 #define GS_RUN_ID_MAX 0xffffffu
 #define GS_LOCAL_STEPS_MAX 65535u
+#define GS_SCORED_SAMPLES 128u
 #define GS_RELEASE_VERSION 2u
 #define GS_RELEASE_PIECE_BYTES 168u
 #define GS_RELEASE_WINDOW 4u
@@ -858,6 +859,7 @@ enum {
     X(EMPTY, 16, "needs an element, but the array or list is empty; test its length first") \
     X(RANGE, 17, "a number does not fit its type; compute with floats, or wrap it with a mask such as & 0xFFFFFFFF") \
     X(ZERO, 18, "divides by zero; test the divisor first") \
+    X(SCORED, 24, "the scored array holds NaN or infinity; if its training has diverged, lower the learning rate") \
     X(WHOLE, 20, "`pack` would send only the first of the `parts`; use pack_part, or remove `parts`") \
     X(GAPS, 21, "packs parts of both w and other arrays, so `message` cannot fill their gaps; use `read` instead") \
     X(BOUND, 22, "the message is larger than planned; in a draft, let largest_part return its number of values") \

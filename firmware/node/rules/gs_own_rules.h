@@ -28,6 +28,13 @@ void gs_rules_see_loss(gs_node_t *node);
 /* List all samples again, after a round in which the rules may have lowered `samples`. */
 void gs_rules_restore_samples(gs_node_t *node);
 
+/* Return the model that the node tests and reports: a class's scored array once that is filled, and otherwise w. */
+const float *gs_rules_model(const gs_node_t *node);
+
+/* After the merge, give a scored array its running statistics and check it. `next_batch` returns the rows of step
+   node->cursor. */
+void gs_rules_finish_model(gs_node_t *node, const uint16_t *(*next_batch)(gs_node_t *node));
+
 /* Write the kept fields that are metrics, the policy's and then the schedule's, a word each, and the local steps if
    rules choose them; returns their end. */
 uint8_t *gs_rules_report(const gs_node_t *node, uint8_t *out);

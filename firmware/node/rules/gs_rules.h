@@ -187,6 +187,11 @@ typedef struct {
     /* Parts of the core that are linked only if a class names them here. */
     void (*write_targets)(gs_rules_node_t *node); /* with needs_targets; NULL: classification, without logits */
     void (*lower_samples)(gs_rules_node_t *node); /* if `begin_round` sets `samples` */
+
+    /* The array [parameters] that is tested instead of `w` (SPEC.md 14.9). A draft may have none yet, and return NULL. */
+    float *(*scored)(const gs_rules_node_t *node);
+    const char *scored_at; /* where the class names it */
+    bool trains_scored;    /* the class computes gradients, so the array needs running statistics of its own */
 } gs_rules_class_t;
 
 void gs_rules_write_targets(gs_rules_node_t *node);

@@ -27,6 +27,9 @@ def check_rule_classes(config: FleetConfig, settings: Experiment) -> Iterator[Fi
         if program.needs["needs_targets"] and config.fleet.target:
             what = f"{program.name} uses the targets of a softmax, but a fleet with fleet.target has none"
             yield key, what, f"choose another {key[0]}"
+        if program.scored:
+            what = f"{program.name} scores its own array `{program.scored}`, but a fleet's boards answer with w"
+            yield key, what, f"choose another {key[0]}, or keep it in an experiment"
         if program.sets_samples:
             what = f"{program.name} sets samples, but a board trains on the samples that it has been taught so far"
             yield key, what, "remove the assignment"

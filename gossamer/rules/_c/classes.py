@@ -23,11 +23,14 @@ from gossamer.rules._layout import (
     needs,
     option_count,
     option_places,
+    scored_at,
     sets_steps_at,
     singles,
+    trains_scored,
     uses,
 )
 from gossamer.rules._reading.classes import ReadClass
+from gossamer.rules._reading.scored import scored_of
 from gossamer.rules._whole.widths import with_widths
 from gossamer.rules.declare import TYPE_NAMES, Declared
 
@@ -67,6 +70,10 @@ class ClassWriter:
             rows["lower_samples"] = "gs_rules_lower_samples"
         if where := sets_steps_at(self._read):
             rows["sets_steps_at"] = text(where)
+        if (scored := scored_of(self._read.cls)) and (where := scored_at(self._read)):
+            rows |= {"scored": f"{prefix}_{safe(scored)}", "scored_at": text(where)}
+        if trains_scored(self._read, uses(self._read)):
+            rows["trains_scored"] = "true"
         if words := metrics(self._read).values():
             rows["metrics"] = f"(const uint32_t[]){{{', '.join(f'{word}u' for word in words)}}}"
             rows["metric_count"] = f"{len(words)}u"
@@ -81,6 +88,8 @@ class ClassWriter:
         functions: list[str] = []
         used = {("kept", name) for name in by_peers(self._read)}
         used |= {("kept", name) for name, item in arrays(self._read, "kept").items() if item.value}
+        if scored := scored_of(self._read.cls):
+            used.add(("kept", scored))
         assert self._read.ranges
         methods = list(with_widths(self._read.methods, self._read.ranges))
         pairs = find_pairs(methods)

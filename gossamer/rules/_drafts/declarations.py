@@ -12,8 +12,9 @@ from types import FunctionType
 from typing import Any, Final
 
 from gossamer.rules._drafts.usage import OF_DRAFTS, Usage
+from gossamer.rules._reading.scored import scored_mistake
 from gossamer.rules._reading.texts import ClassText, problem_at
-from gossamer.rules._table import ENTRIES, FACTS, PACKS, PLANS, YIELDING
+from gossamer.rules._table import ARRAYS, ENTRIES, FACTS, PACKS, PLANS, YIELDING
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesProblem
@@ -79,6 +80,9 @@ class Declarations:
                 near = get_close_matches(name, [*ENTRIES, *PLANS], 1, 0.8)
                 if near and near[0] not in members:
                     yield self._wrong(name, f"nobody calls `{name}`", f"did you mean `{near[0]}`?")
+        own = self.usage.assigned.keys() - {*FACTS, *ARRAYS}
+        if what := scored_mistake(self.cls, self.fields, self.usage.mentioned, own):
+            yield self._wrong("scored", *what)
         known = {*_SIZES, *(name for name, one in self.fields.items() if one.home == "option")}
         for name, one in self.fields.items():
             if one.home != "option" and not all(_is_size(side, known) for side in sides_of(one)):

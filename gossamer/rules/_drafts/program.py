@@ -21,6 +21,7 @@ from gossamer.rules._drafts.live import live_object
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_names, sibling_texts
 from gossamer.rules._drafts.usage import usage_of
+from gossamer.rules._kept import Fields
 from gossamer.rules._layout import needs_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
@@ -28,7 +29,7 @@ from gossamer.rules._reading.imported import noting_files, state_of
 from gossamer.rules._reading.texts import ClassText
 from gossamer.rules._reading.without_running import is_trusted, trusting
 from gossamer.rules._table import ENTRIES, OF_MODELS, PLANS
-from gossamer.rules.author import Rules, State
+from gossamer.rules.author import F32, Rules, State
 from gossamer.rules.declare import TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 from gossamer.rules.node import Node
@@ -178,8 +179,22 @@ class Draft(Program):
 
             return call
 
-        return Node(type("Core", (Rules,), {name: method(name) for name in self.entries}), self.read, {}, facts, state,
-                    self._blamed)  # fmt: skip
+        form = type("Core", (Rules,), {name: method(name) for name in self.entries})
+        node = _DraftNode(form, self.read, {}, facts, state, self._blamed)
+        node.runner = runner
+        return node
+
+
+class _DraftNode(Node):
+    """A node whose state lies in the author's instance."""
+
+    runner: Runner
+
+    def fields(self, peer_ids: Sequence[int]) -> Fields:
+        return self.runner.fields()
+
+    def scored(self, name: str) -> F32 | None:
+        return self.runner.scored(name)
 
 
 class _Planning(Rules):

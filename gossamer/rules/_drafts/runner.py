@@ -13,14 +13,16 @@ import numpy as np
 from gossamer.errors import CoreError
 from gossamer.rules._drafts.declarations import Declarations, length_of, names_in, sides_of
 from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
+from gossamer.rules._kept import Fields
 from gossamer.rules._reading.imported import noting_files
 from gossamer.rules._table import ENTRIES
-from gossamer.rules.author import Rules
+from gossamer.rules.author import F32, Rules
 from gossamer.rules.declare import Declared
 from gossamer.rules.errors import RulesFaultError
 from gossamer.spec.constants import CORE_ERRORS
 
 _OURS: Final = str(Path(__file__).parent)
+_NUMBERS: Final = np.ndarray | np.generic | int | float
 
 
 class Runner:
@@ -42,6 +44,8 @@ class Runner:
         self._by_peers = [name for name, one in fields if one.home != "option" and _names_peers(one)]
         self._metrics = [name for name, one in fields if one.metric]
         self.metrics: dict[str, Any] = {}  # their values after the last call
+        self._scored: F32 | None = None  # The scored array, as it was converted since the last call.
+        self._where, self._parameters = "", 0  # of the last call
 
     def new_round(self) -> None:
         """Note that a round begins. This runs none of the author's code."""
@@ -50,7 +54,8 @@ class Runner:
     def call(self, core: Rules, entry: str, *given: Any) -> np.float32 | None:
         """Call a method on this node, if the class defines it. Raises CoreError."""
         access = self._access
-        access.calling = core
+        access.calling, self._scored = core, None
+        self._where, self._parameters = f"node {core.node}, round {core.round}", int(core.parameters)
         try:
             # An engine may have changed numpy's defaults.
             with np.errstate(all="warn", under="ignore"), noting_files() as names:
@@ -62,11 +67,31 @@ class Runner:
         except CoreError:  # It is the schedule's, whose `see_gradient` runs within the policy's `compute`.
             raise
         except Exception as error:
-            where = f"node {core.node}, round {core.round}"
             said = f"{self._declared.cls.__name__}.{access.entry}\n{describe(error)}"
-            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, None, said) from error
+            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], self._where, None, said) from error
         finally:
             access.calling, access.arrays, access.decoded = None, {}, {}
+
+    def scored(self, name: str) -> F32 | None:
+        """Return the scored array as float32 [P], or None if the class has not assigned it yet. Raises CoreError."""
+        if self._scored is None and (value := vars(self._draft).get(name)) is not None:
+            with suppress(ValueError, TypeError, RuntimeError), np.errstate(over="ignore"):
+                if (array := np.asarray(value)).dtype.kind == "f" and array.shape == (self._parameters,):
+                    self._scored = np.require(array, np.float32, ["C", "W", "E"])
+            if self._scored is None and not (np.isscalar(value) and value == 0):
+                is_array = isinstance(value, np.ndarray)
+                found = f"{value.dtype} of shape {value.shape}" if is_array else f"a {type(value).__name__}"
+                what = f"the scored `{name}` is {found}, and not a vector of {self._parameters} floats like `w`"
+                said = f"{self._declared.line_of('scored')}: {what}"
+                raise CoreError(CORE_ERRORS["RULES_FAULT"][0], self._where, "correct it", said)
+        return self._scored
+
+    def fields(self) -> Fields:
+        """Return the declared kept fields, and the numbers and arrays among the attributes that the class assigns."""
+        others = {*self._values, *self._scratch}
+        own = {name: value for name, value in vars(self._draft).items() if name not in others}
+        found = {name: np.asarray(value) for name, value in own.items() if isinstance(value, _NUMBERS)}
+        return {name: array for name, array in found.items() if array.dtype.kind in "biuf"}
 
     def offer(self, messages: Iterable[Any]) -> None:
         """Keep the first waiting messages for the next `merge`. They must have no gaps."""

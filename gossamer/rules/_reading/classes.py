@@ -22,6 +22,7 @@ from gossamer.rules._reading.helpers import Signature, is_number, signature_of
 from gossamer.rules._reading.method import ReadMethod, read_method
 from gossamer.rules._reading.outside import SELF, FunctionText, as_method, find_function, is_static
 from gossamer.rules._reading.released import ReleasedTyper
+from gossamer.rules._reading.scored import scored_mistake
 from gossamer.rules._reading.tables import TABLE_TYPES, Tables
 from gossamer.rules._reading.texts import ClassText, Text, called_names, find_text, hidden_names, problem_at
 from gossamer.rules._reading.typer import Rewrites, Typer
@@ -176,6 +177,8 @@ class _ClassReader:
             what = self._mistake(name, declared)
             if what:
                 self._wrong_line(name, *what)
+        if what := scored_mistake(self._cls, self._fields, called_names(filter(None, self._texts.values()))):
+            self._wrong_line("scored", *what)
         options = {name for name, item in self._fields.items() if item.home == "option" and item.size is None}
         at = ast.Pass(lineno=0, col_offset=0)
         for name, declared in self._fields.items():

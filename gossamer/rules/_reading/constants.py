@@ -17,7 +17,7 @@ from gossamer.rules._reading.lookup import NOTHING
 from gossamer.rules._reading.values import is_constant, is_same
 from gossamer.rules.declare import Declared
 
-_READ_BY_EXPERIMENTS: Final = (*SETTINGS, "assumes", "policy_defaults")
+_READ_BY_EXPERIMENTS: Final = (*SETTINGS, "assumes", "policy_defaults", "scored")
 
 
 def attributes_in(trees: Iterable[ast.AST]) -> set[str]:

@@ -154,7 +154,8 @@ class UnrunFile:
             raise NeedsPythonError(n)
         of_methods: Scope = ChainMap({}, self.names)
         for name, value in list(members.items()):
-            if isinstance(value, Unknown) and name in (*SETTINGS, *PLANS) and not self._is_stored(f"{n.name}.{name}"):
+            is_needed = name in (*SETTINGS, *PLANS, "scored")
+            if isinstance(value, Unknown) and is_needed and not self._is_stored(f"{n.name}.{name}"):
                 raise NeedsPythonError(value.at)
             if name.startswith("__"):  # Python itself would call or interpret it
                 del members[name]

@@ -21,6 +21,7 @@ METHODS: Final[Mapping[str, str]] = {
     "dfedsam": "dfedsam.py:DFedSam",
     "fedbn": "fedbn.py:FedBN",
     "fedper": "fedper.py:FedPer",
+    "ditto": "ditto.py:Ditto",
     "dispfl": "dispfl.py:DisPfl",
     "pens": "pens.py:Pens",
     "jwins": "jwins.py:Jwins",

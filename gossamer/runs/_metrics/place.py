@@ -6,6 +6,7 @@ bits, so a simulation runs beside them, and the CRCs in their rows prove that it
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -15,18 +16,22 @@ from typing import Any, Final, Self
 import numpy as np
 
 from gossamer import native, twin_sim
+from gossamer._results.standing import standing_scores
+from gossamer._util.outcome import row_scores
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
 from gossamer.models._inference import Inference
 from gossamer.place import Place, Row, Tell
+from gossamer.record import is_run, read_run
 from gossamer.runs._metrics.built_in import BUILT_IN, Callback
 from gossamer.runs._metrics.callbacks import call, load_callback
-from gossamer.runs._metrics.view import Evaluation
+from gossamer.runs._metrics.view import Evaluation, read_only, read_states
 from gossamer.spec.nn import F32
 from gossamer.spec.robust import liars
 from gossamer.spec.settings import Settings
 from gossamer.timing._workload import Workload
+from gossamer.twin_sim.watching import watch
 
 _PARTED: Final = "the weights differ from the simulator's, so the extra metrics end here"
 
@@ -61,20 +66,26 @@ def measured(
         if callbacks and where != "sim":
             twin_engine = "native" if native.available() else "numpy"
             twin = stack.enter_context(twin_sim.open_place(job, "sim", twin_engine, folder, workload=workload))
-        yield _Measured(place, twin, Inference(job, engine), callbacks, tell) if callbacks else place
+        yield _Measured(place, twin, Inference(job, engine), callbacks, tell, folder) if callbacks else place
 
 
 class _Measured:
     """Be a `gossamer.place.Place` around one that is entered already; `twin` simulates it, if it hides its weights."""
 
     def __init__(
-        self, place: Place, twin: Place | None, inference: Inference, callbacks: Sequence[Callback], tell: Tell
+        self,
+        place: Place,
+        twin: Place | None,
+        inference: Inference,
+        callbacks: Sequence[Callback],
+        tell: Tell,
+        folder: Path,
     ) -> None:
         job = inference.job
         self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
         self._job, self._head = job, job.experiment.experiment
         self._inference = inference
-        self._honest = _read_only(~liars(Settings.from_words(job.config)))
+        self._honest = read_only(~liars(Settings.from_words(job.config)))
         self._parted = False  # the twin no longer has the nodes' weights
         self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()
         if self._head.pace == "free":  # nodes end a round at different times
@@ -83,6 +94,9 @@ class _Measured:
 
             assert isinstance(place, EventPlace | DraftPlace)
             self._weights_after = place.keep_weights(self._is_evaluated)
+        self._folder, self._scores = folder, np.full(self._head.nodes, np.nan)
+        self._has_own_callback = any(callback not in BUILT_IN.values() for callback in callbacks)
+        self._states_after = watch(twin or place, lambda number: self._has_own_callback and self._is_evaluated(number))
 
     @property
     def facts(self) -> Mapping[str, Any]:
@@ -102,6 +116,8 @@ class _Measured:
             # The drafts' modules have just started anew. The callback's file runs again, so that it shares them.
             again = callbacks_of(self._job.experiment, "sim")
             self._callbacks = [*again, *self._callbacks[len(again) :]]
+        if first and is_run(self._folder):
+            self._scores = read_run(self._folder).score_after(first)
         if self._twin is not None:
             for number in range(self._twin.start(first), first):
                 self._twin.round(number)
@@ -131,9 +147,20 @@ class _Measured:
 
     def _measure(self, number: int, rows: Sequence[Row]) -> None:
         weights, present = self._weights_after(number), np.array([row["present"] for row in rows])
+        states = self._states_after(number)
         if weights is None or not present.any():
             return
-        view = Evaluation(number, _read_only(weights), _read_only(present), self._honest, self._inference)
+        self._scores = read_only(standing_scores(row_scores(rows)[None], self._scores)[0])
+        view = Evaluation(
+            number, read_only(weights), read_only(present), self._honest, self._scores, self._inference, states
+        )
+        self._add_columns(view, rows)
+        is_kept = weakref.ref(view)
+        del view
+        if (kept := is_kept()) is not None:  # A callback has stored it, and may read it after later rounds.
+            read_states(kept)
+
+    def _add_columns(self, view: Evaluation, rows: Sequence[Row]) -> None:
         for callback in self._callbacks:
             for name, values in call(callback, view).items():
                 for row, value in zip(rows, np.broadcast_to(values, len(rows)).tolist(), strict=True):
@@ -141,8 +168,3 @@ class _Measured:
                     if name in extra:
                         raise RunError(f"two metrics are named {name!r}", "callback", "rename yours, then resume")
                     extra[name] = value if row["present"] else float("nan")
-
-
-def _read_only(array: Any) -> Any:
-    array.setflags(write=False)
-    return array
