@@ -21,6 +21,7 @@ from gossamer._results.recorded import (
     EXPERIMENT,
     METRICS,
     Recorded,
+    mean_weights,
     read_info,
     read_recorded_experiment,
     way_to_weights,
@@ -67,14 +68,20 @@ class Run(Recorded):
     def predict(self, x: Any, node: int | Literal["mean"] | None = None, *, outputs: bool = False) -> NDArray[Any]:
         """Apply the last round's weights to unscaled samples [n, ...], in the form of the experiment's data.
 
-        Returns the data's own labels or targets: [n, ...] for one `node` or for the "mean" of all nodes' weights, and
-        otherwise [N, n, ...]. With `outputs`, returns the last layer's outputs (logits). Raises GossamerError.
+        Returns the data's own labels or targets: [n, ...] for one `node` or for the "mean" of the honest nodes'
+        weights, and otherwise [N, n, ...]. With `outputs`, returns the last layer's outputs (logits).
+
+        Raises: GossamerError.
         """
         weights = self._chosen_weights(node)
         return self._predictor.predict(x, weights, outputs)
 
-    def load_into[Model](self, model: Model, node: int | Literal["mean"] = 0, *, scaled: bool = False) -> Model:
+    def load_into[Model](
+        self, model: Model, node: int | Literal["mean"] | None = None, *, scaled: bool = False
+    ) -> Model:
         """Put the last weights of a `node`, or the "mean" of all, into a PyTorch or Keras model, and return that.
+
+        The default is the first honest node, and the mean leaves out liars.
 
         The model must have the architecture that the run trained. The run's scalings are folded into its first and
         last layer, so in evaluation mode it takes the same samples as `predict`, and a regression gives the targets'
@@ -82,7 +89,7 @@ class Run(Recorded):
 
         Raises: GossamerError, and leaves the model unchanged then.
         """
-        weights = self._chosen_weights(node or 0)
+        weights = self._chosen_weights(int(self.honest.argmax()) if node is None else node)
         self._predictor.load_into(model, weights, scaled)
         return model
 
@@ -91,7 +98,7 @@ class Run(Recorded):
         if weights is None:
             raise RunError("keeps no weights to predict with", str(self.folder), way_to_weights(self))
         if node == "mean":
-            weights = weights.mean(axis=1, dtype=np.float64).astype(np.float32)
+            weights = mean_weights(self, weights)
         elif isinstance(node, int | np.integer):
             weights = self.weights(int(node))
         elif node is not None:

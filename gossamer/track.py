@@ -15,6 +15,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._results.recorded import honest_only
 from gossamer._results.standing import standing_scores
 from gossamer._util.files import sha256_of
 from gossamer._util.installing import install_extra
@@ -210,7 +211,7 @@ def _curves(run: Run) -> Curves:
         f"{name}_best": best,
         "train_loss": _mean(np.where(run.columns["present"], run.columns["train_loss"], np.nan)),
         "bytes_sent": run.columns["bytes_sent"].sum(axis=1).cumsum().astype(np.float64),
-        **{column: _mean(values) for column, values in run.extra.items()},
+        **{column: _mean(honest_only(run, values)) for column, values in run.extra.items()},
     }
 
 

@@ -21,6 +21,7 @@ from gossamer.link.journal import JOURNAL, read_journal
 from gossamer.record import Run
 from gossamer.spec.constants import MessageType
 from gossamer.spec.image import build_image, starts_block
+from gossamer.spec.settings import liar_words
 from gossamer.twin_sim.events import EventPlace
 
 _SECTIONS: Final = ("model", "train", "schedule", "policy", "topology", "link", "radio")  # that can change
@@ -61,11 +62,12 @@ class History:
 
     def as_it_was(self) -> Outcome:
         """Judge the record."""
-        return _judge(self._run.columns)
+        return _judge(self._run.columns, self._run.honest)
 
     def run(self, job: Job, seed: int) -> Outcome:
         """Live through it again; the seed is that of the nodes' own draws alone. Raises RunError, BuildError."""
-        config = {**job.config, "seed_lo": seed & 0xFFFFFFFF, "seed_hi": seed >> 32}
+        liars = liar_words(np.flatnonzero(job.experiment.liar_mask).tolist())  # The new seed must not choose others.
+        config = {**job.config, **liars, "seed_lo": seed & 0xFFFFFFFF, "seed_hi": seed >> 32}
         blocks = starts_block(job.starts) + job.roles.block()
         seeded = replace(job, config=config, image=build_image(config, job.test_x, job.test_y, job.given, blocks))
         columns = {name: np.zeros((self._run.rounds, self._run.nodes)) for name in _JUDGED if name in self._run.columns}
@@ -75,11 +77,11 @@ class History:
                 rows: Sequence[Mapping[str, Any]] = place.round(number)
                 for name in columns:
                     columns[name][number] = [row[name] for row in rows]
-        return _judge(columns)
+        return _judge(columns, self._run.honest)
 
 
-def _judge(columns: Mapping[str, NDArray[Any]]) -> Outcome:
-    """Take each node's last test from columns [R, N]."""
+def _judge(columns: Mapping[str, NDArray[Any]], honest: NDArray[np.bool_]) -> Outcome:
+    """Take each honest node's last test from columns [R, N]."""
     score, loss = (last_tested(values, columns["test_count"]) for values in (scores_of(columns), columns["test_loss"]))
-    tested, sent = ~np.isnan(score), columns["bytes_sent"].sum(axis=0)
+    tested, sent = ~np.isnan(score) & honest, columns["bytes_sent"].sum(axis=0)
     return Outcome(float(score[tested].mean()), float(loss[tested].mean()), float(sent.mean()))

@@ -19,7 +19,7 @@ from gossamer._exporting.common import Listener, Written
 from gossamer._exporting.networks import ModelRequest, check_request, export_model
 from gossamer._exporting.trained import Trained
 from gossamer._results.inference_job import inference_job, misreadings_of
-from gossamer._results.recorded import MODEL
+from gossamer._results.recorded import MODEL, mean_weights
 from gossamer._util.interface import Interface
 from gossamer._util.text import counted
 from gossamer.codegen._formats.write import write as write_tflite
@@ -301,8 +301,8 @@ def _of_features(scaling: F32, classes: tuple[str, ...]) -> Interface:
 
 
 def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
-    """Return the last model of a node of an experiment, or that of all nodes' mean weights. Raises GossamerError."""
-    number = None if node == "mean" else node or 0
+    """Return the last model of a node of an experiment, or that of the mean weights. Raises GossamerError."""
+    number = None if node == "mean" else int(run.honest.argmax()) if node is None else node
     if number is not None and not 0 <= number < run.nodes:
         raise RunError(f"there is no node {node}", str(run.folder), f"choose one of 0 to {run.nodes - 1}, or mean")
     if not run.rounds:
@@ -314,7 +314,7 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
         listener.say(f"{run.folder}: computing {counted(run.rounds, 'round')} again to recover the weights")
         weights = recover_weights(run, job)
     if number is None:
-        flat = weights.mean(axis=1, dtype=np.float64).astype(np.float32)
+        flat = mean_weights(run, weights)
     else:
         flat = weights[:, number]
         _warn_of_divergence(run, number, listener)

@@ -84,6 +84,12 @@ class Setup(Section):
         return choose_liars(self.experiment.seed, self.experiment.nodes, self.faults.liars)
 
     @property
+    def honest_mask(self) -> Bool:
+        """Whether each node counts in the results, [N]. Liars do not, unless all nodes lie."""
+        liars = self.liar_mask
+        return liars if liars.all() else ~liars
+
+    @property
     def has_ranged_radio(self) -> bool:
         """Whether distances decide which frames arrive. In lockstep, a radio only takes time."""
         return self.radio.range_m is not None and self.experiment.pace == "free"

@@ -35,6 +35,8 @@ def each_node(tally: Tally, first: Iterable[int]) -> str:
         "frames lost": tally.sums["frames_lost"][listed].tolist(),
         "rounds offline": (run.rounds - tally.sums["present"][listed]).tolist(),
     }
+    if run.experiment.faults.liars:
+        columns["lies"] = ["yes" if lies else "no" for lies in run.experiment.liar_mask[listed]]
     if tally.run.is_fetched:
         columns["fetched"] = ["no" if missing else "yes" for missing in columns.pop("rounds offline")]
     if (took := tally.ticks[listed]).any():

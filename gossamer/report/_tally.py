@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.comparison import mean
 from gossamer._results.last_scores import with_last_scores
-from gossamer._results.recorded import Recorded, last_scores_of
+from gossamer._results.recorded import Recorded, honest_only, last_scores_of
 from gossamer._results.standing import standing_scores
 from gossamer._results.traffic import COUNTED
 from gossamer.report._chart import SPREAD, spread
@@ -87,7 +87,7 @@ class Tally:
         self.score[list(last)] = list(last.values())  # They may be recorded after the last round was counted.
         for name, values in self.run.extra.items():
             before = self.extra_spreads.get(name, np.empty((0, SPREAD)))  # a column may appear in any round
-            self.extra_spreads[name] = np.concatenate([before, spread(values[len(before) :])])
+            self.extra_spreads[name] = np.concatenate([before, spread(honest_only(self.run, values[len(before) :]))])
             _keep_latest(self.extra.setdefault(name, np.full(self.run.nodes, np.nan)), values[len(before) :])
         known = self.score[~np.isnan(self.score)]
         merit = self.run.metric.merit

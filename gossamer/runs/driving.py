@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.place import Place, Row
 from gossamer.record import Recorder
 from gossamer.runs._evictions import without_evictions
+from gossamer.spec.nn import Bool
 
 SAVE_EVERY_S: Final = 5.0
 
@@ -104,13 +105,14 @@ def drive(
     recorder.facts(place.facts)
     recorder.event("started" if first == 0 else "resumed")
     stop.in_rounds = True
+    honest = recorder.experiment.honest_mask
     saved_s = time.monotonic()
     with follow(rounds, first) as progress:
         for number in range(first, rounds):
             rows = without_evictions(recorder.experiment, number, place.round(number))
             recorder.keep_round_weights(place)
             recorder.append(rows)
-            progress.advance(recorder.committed, rows)
+            progress.advance(recorder.committed, rows if honest.all() else _without_tests_of_liars(rows, honest))
             now_s = time.monotonic()
             is_last = recorder.committed == rounds or is_reached(rows)
             if stop.requested or is_last or now_s - saved_s >= SAVE_EVERY_S:
@@ -123,3 +125,7 @@ def drive(
                 recorder.event("interrupted")
                 break
     recorder.facts(place.facts)
+
+
+def _without_tests_of_liars(rows: Sequence[Row], honest: Bool) -> list[Row]:
+    return [row if honest[row["node"]] else {**row, "test_count": 0} for row in rows]

@@ -14,12 +14,12 @@ from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
 from gossamer._results.drafts import untranslated_note
 from gossamer._results.extra_columns import node_means
-from gossamer._results.recorded import last_scores_of, place_text, untested_nodes_of
+from gossamer._results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
 from gossamer._results.references import constant_meaning, labelled
 from gossamer._system import quoted
 from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import Experiment
+from gossamer.experiment import Experiment, ranges
 from gossamer.experiment._attack import check_trusted
 from gossamer.job import Job
 from gossamer.place import Tell
@@ -424,6 +424,8 @@ def _conclude(run: Run, watcher: Watcher) -> None:
         watcher.conclude(f"test rows: {run.test_rows}")
     watcher.conclude(f"run folder: {folder}\nreport: {folder / 'report.html'}")
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
+    if not run.honest.all():
+        watcher.conclude(f"  of the honest nodes; the liars are {ranges((~run.honest).nonzero()[0].tolist())}")
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
         watcher.conclude(f"  {_bytes_on_boards(run)}")
     if references := labelled(run.references, run.privacy is not None):
@@ -436,4 +438,5 @@ def _conclude(run: Run, watcher: Watcher) -> None:
         for line in by_class.weak_lines("samples", whose * (run.nodes > 1)):
             watcher.conclude(line)
     if run.extra:
-        watcher.conclude(", ".join(f"{name} {node_means(own[-1:])[0]:.4g}" for name, own in run.extra.items()))
+        means = {name: node_means(honest_only(run, own[-1:]))[0] for name, own in run.extra.items()}
+        watcher.conclude(", ".join(f"{name} {value:.4g}" for name, value in means.items()))

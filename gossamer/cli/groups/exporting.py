@@ -23,8 +23,8 @@ Node = Annotated[
     str | None,
     typer.Option(
         metavar="N|mean",
-        help="Runs only: the node whose weights are exported, and whose data calibrates them, or the mean of all nodes"
-        " [default: the first].",
+        help="Runs only: the node whose weights are exported, and whose data calibrates them, or the mean of all nodes."
+        " The mean and the default leave out liars [default: the first].",
         show_default=False,
     ),
 ]

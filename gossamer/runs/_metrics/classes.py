@@ -11,8 +11,6 @@ from gossamer.job import Job
 from gossamer.models._core_inference import products_per_sample
 from gossamer.models._inference import Inference
 from gossamer.spec.nn import F32
-from gossamer.spec.robust import liars
-from gossamer.spec.settings import Settings
 
 _NODES_MAX: Final = 16
 _PRODUCTS_MAX: Final = 200_000_000  # Half a second in numpy. Both engines have this limit, so they record the same.
@@ -21,8 +19,8 @@ _PRODUCTS_MAX: Final = 200_000_000  # Half a second in numpy. Both engines have 
 def class_scores(job: Job, weights: F32 | None, engine: str | None = None) -> ClassScores | None:
     """Score weights [P, N] on the common test samples: those of all honest nodes, or of some if that takes long."""
     model = job.experiment.network
-    honest = np.flatnonzero(~liars(Settings.from_words(job.config)))
-    if weights is None or not (model.objective.has_classes and len(honest)):
+    honest = np.flatnonzero(job.experiment.honest_mask)
+    if weights is None or not model.objective.has_classes:
         return None
     y = job.test_y
     products = len(y) * products_per_sample(model)
