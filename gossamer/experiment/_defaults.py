@@ -9,7 +9,7 @@ from typing import Any, Final
 from gossamer.experiment._frames import can_have_independent_frames, has_independent_frames
 from gossamer.experiment._privacy import DEFAULT_CLIP, DEFAULT_DELTA
 from gossamer.experiment._radio_choice import DEFAULT_KIND, takes_default_radio
-from gossamer.experiment._rules_plan import has_own_attack
+from gossamer.experiment._rules_plan import reads_lies
 from gossamer.experiment._section import Section
 from gossamer.experiment._sections import EmuSection
 from gossamer.experiment._setup import Setup
@@ -32,7 +32,7 @@ def with_sharing_defaults[S: Setup](experiment: S) -> S:
 
     Liars send what they pack if the rules carry out an attack of their own.
     """
-    if experiment.faults.liars and has_own_attack(experiment):
+    if experiment.faults.liars and reads_lies(experiment):
         experiment = filled(experiment, {"faults.lie": "none"})
     if experiment.data.kind == "fleet":
         return filled(experiment, {"policy.max_norm": FLEET_MAX_NORM})

@@ -98,6 +98,8 @@ def _unmeant_lies(experiment: Setup) -> Iterator[str]:
     faults = experiment.faults
     if faults.has_attack and reads_lies(experiment):
         yield "faults.attack: the rules read `lies`, so the attack comes on top of whatever they let liars do"
+    if faults.has_attack and faults.liar_count == experiment.experiment.nodes and experiment.policy.name != "fedavg":
+        yield "faults.liars: includes every node, so the attack has no victim; lower it"
     if faults.liars and faults.attack is None and faults.lie == "none" and not reads_lies(experiment):
         yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
 
@@ -105,12 +107,6 @@ def _unmeant_lies(experiment: Setup) -> Iterator[str]:
 def reads_lies(experiment: Setup) -> bool:
     """Tell whether the class of [policy] or [schedule] asks whether its node lies."""
     return any(program and "lies" in program.uses for program in (getattr(experiment, name).program for name in TAGS))
-
-
-def has_own_attack(experiment: Setup) -> bool:
-    """Tell whether liars need no `faults.lie`. The published defences meet that lie unless their options replace it."""
-    policy = experiment.policy.program
-    return reads_lies(experiment) and not (policy and {"alie", "ipm"} <= {option.name for option in policy.options})
 
 
 def _negative_weights(experiment: Setup, program: Program) -> Iterator[str]:

@@ -12,7 +12,7 @@ CASES = {
     "a median of slices that arrived": ({"name": "dpsgd", "robust": "median"}, LOSSY),
     "krum": ({"name": "krum"}, {}),
     "krum with lost messages": ({"name": "krum", "keep": 2, "bits": 8}, {"link": {"loss": 0.05}}),
-    "krum among liars": ({"name": "krum", "alie": 1.0, **JOINED}, {"faults": {"liars": 1}}),
+    "krum among liars": ({"name": "krum", **JOINED}, {"faults": {"liars": 1, "attack": "alie"}}),
     "gist with gaps": ({"name": "gist", "threshold": 1, "bits": 4, "head": 0.3}, LOSSY),
     "gist that waits": ({"name": "gist", "threshold": 9, **JOINED}, {}),
     "gist in kernels": ({"name": "gist", "threshold": 1, "unit": "kernel"}, {}),

@@ -50,7 +50,7 @@ CHANGED: Options = {
     **{"score": "weight", "reduce": "mean", "score_ema": 0.1, "base": 1000.0, "head": 0.5, "spread": "round_robin"},
     **{"success": "verified", "success_base": 50.0, "pulls": 1, "ratio": 0.3, "reuse_after": 4, "fanout": 1},
     **{"gamma": 0.2, "pushes": 1, "beta": 0.5, "mu": 0.5, "theta": 0.5, "rho": 0.5, "personal": 2, "density": 0.8},
-    **{"drop": 0.1, "sampled": 3, "top": 1, "search_rounds": 2, "fragments": 4, "copies": 1, "alie": 2.0, "ipm": 0.5},
+    **{"drop": 0.1, "sampled": 3, "top": 1, "search_rounds": 2, "fragments": 4, "copies": 1},
     **{"suspects": 2, "radius": 0.01, "keep": 2, "bound": 0.01, "noise": 0.5, "by_success": True, "reshuffle": False},
     **{"pieces": 3, "gain": 0.6, "fade": 0.5, "probes": 1, "lam": 0.5},
 }
@@ -179,9 +179,8 @@ def test_every_option_has_a_value_to_try() -> None:
     assert options | set(COMMON) == CHANGED.keys()
 
 
-ATTACK = {"policy.name": "krum", "policy.alie": 1.0}
 DPSGD = {"policy.name": "dpsgd"}
-ALIE = {"policy.name": "alie", "faults.liars": 1}
+ALIE = DPSGD | {"faults.attack": "alie", "faults.liars": 1}
 REDRAWN = DPSGD | {"topology.redraw": True}
 RING = [[node, (node + 1) % 6] for node in range(6)]
 
@@ -189,10 +188,7 @@ RING = [[node, (node + 1) % 6] for node in range(6)]
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        (ATTACK, ("policy.alie", "without liars", "faults.liars")),
-        (ATTACK | {"faults.liars": 1, "faults.lie": "noise"}, ("faults.lie:", "no effect")),
         ({"policy.name": "krum", "faults.liars": 1, "faults.lie": "none"}, ("faults.lie:", "no node attacks")),
-        ({"policy.name": "ipm", "policy.ipm": 0.5}, ("faults.liars is 0",)),
         ({"policy.name": "fedprox", "train.local_steps": 1}, ("policy.mu", "train.local_steps")),
         ({"policy.name": "epidemic", "policy.fanout": 6}, ("policy.fanout", "lower it to 5")),
         ({"policy.name": "segmented_gossip", "policy.pulls": 3, "topology.kind": "ring"}, ("lower it to 2",)),
@@ -215,8 +211,6 @@ RING = [[node, (node + 1) % 6] for node in range(6)]
         (DPSGD | {"emu.memory_mib": 64}, ("emu.memory_mib", "docker")),
         (DPSGD | {"experiment.rounds": 1, "schedule.policy": "cosine"}, ("schedule.policy", "single round")),
         (DPSGD | {"experiment.rounds": 1, "policy.bits": 4, "policy.error_feedback": True}, ("error_feedback",)),
-        (ALIE | {"experiment.rounds": 1}, ("policy.alie", "single round")),
-        (ALIE | {"experiment.nodes": 2}, ("policy.alie", "spread")),
         (ALIE | {"faults.liars": 6}, ("faults.liars", "every node")),
     ],
 )
@@ -233,7 +227,7 @@ def test_one_warning_names_the_fix(options: Options, words: tuple[str, ...], tmp
         REDRAWN | {"topology.kind": "regular", "topology.degree": 2, "link.between": [{"nodes": [0, 3], "loss": 0.9}]},
         DPSGD | {"experiment.nodes": 3, "policy.robust": "median"},
         DPSGD | {"emu.memory_mib": 64, "emu.backend": "docker"},
-        ALIE | {"experiment.nodes": 3, "experiment.rounds": 2},
+        ALIE | {"faults.liars": 5},
     ],
 )
 def test_an_option_that_just_has_an_effect_gets_no_warning(options: Options, tmp_path: Path) -> None:
@@ -246,7 +240,6 @@ def test_an_option_that_just_has_an_effect_gets_no_warning(options: Options, tmp
         ({"policy.name": "epidemic", "topology.kind": "ring"}, "dpsgd", True),
         ({"policy.name": "epidemic", "topology.kind": "ring"}, "local", False),
         ({"policy.name": "epidemic", "topology.kind": "ring"}, "fedavg", False),
-        (ATTACK, "alie", False),
     ],
 )
 def test_a_case_without_use_for_a_value_does_not_hide_its_warning(

@@ -96,7 +96,6 @@ def test_a_run_from_python_keeps_the_file_and_resumes(tmp_path: Path) -> None:
         ("dfedavgm", {"train": {"momentum": 0.5, "local_steps": 2}}, "train.momentum is 0.5"),
         ("gradient_tracking", {"train": {"local_steps": 2}}, "train.local_steps is 2"),
         ("d2", {"policy": {"bits": 8}}, "policy.bits is 8"),
-        ("alie", {}, "faults.liars is 0"),
         ("krum", {"topology": {"kind": "ring"}}, "a node has 2 neighbours, not 4"),
     ],
 )
@@ -137,18 +136,18 @@ def test_fleets_take_the_methods_that_boards_can_follow() -> None:
         load_fleet(door, ["policy.name=dfedavgm", "train.momentum=0.5"])
 
 
-_BYZANTINE = {"faults": {"liars": 2}, "topology": {"kind": "full"}}
+_BYZANTINE = {"faults": {"liars": 2, "attack": "ipm"}, "topology": {"kind": "full"}}
 _SPECIAL: dict[str, dict[str, Any]] = {
     "relay_sum": {"topology": {"kind": "tree"}},
     "pens": {"policy": {"sampled": 3, "top": 1, "search_rounds": 3}},
-    "clipped_gossip": {**_BYZANTINE, "policy": {"ipm": 0.5}},
-    "krum": {**_BYZANTINE, "policy": {"alie": 1.0, "keep": 2}},
+    "clipped_gossip": _BYZANTINE,
+    "krum": {**_BYZANTINE, "policy": {"keep": 2}},
 }
 
 
 @pytest.mark.long
 @pytest.mark.slow(after=3)
-@pytest.mark.parametrize("name", [name for name in METHODS if name not in ("dfa", "alie", "ipm")])  # as their relatives
+@pytest.mark.parametrize("name", [name for name in METHODS if name != "dfa"])  # as its relative
 def test_python_and_c_give_the_same_bits_under_loss_and_churn(name: str, tmp_path: Path) -> None:
     sections: dict[str, Any] = {
         "data": {"validation": 0.3},

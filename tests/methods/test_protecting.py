@@ -32,10 +32,6 @@ def ipm(models: np.ndarray) -> np.ndarray:
     return -1.5 * models.mean(axis=0)
 
 
-def mean(own: np.ndarray, others: np.ndarray) -> np.ndarray:
-    return np.vstack([own, others]).mean(axis=0)
-
-
 def clipped(own: np.ndarray, others: np.ndarray, radius: float | None = None) -> np.ndarray:
     distances = np.linalg.norm(others - own, axis=1, keepdims=True)
     return own + ((others - own) * np.minimum(1, (radius or np.sort(distances, 0)[-3]) / distances)).sum(axis=0) / 7
@@ -51,23 +47,23 @@ def krum(own: np.ndarray, others: np.ndarray, keep: int = 1) -> np.ndarray:
 @pytest.mark.parametrize(
     ("name", "options", "attack", "aggregate"),
     [
-        ("alie", {}, alie, mean),
-        ("ipm", {}, ipm, mean),
         ("clipped_gossip", {"suspects": 2}, ipm, clipped),
         ("clipped_gossip", {"radius": 0.2}, alie, lambda *models: clipped(*models, radius=0.2)),
         ("krum", {"suspects": 2}, alie, krum),
         ("krum", {"suspects": 2, "keep": 3}, ipm, lambda *models: krum(*models, keep=3)),
     ],
 )
-def test_attacks_and_defences_follow_their_definitions(
+def test_defences_follow_their_definitions(
     name: str, options: dict[str, Any], attack: Any, aggregate: Any, tmp_path: Path
 ) -> None:
-    trace = run(tmp_path, name, policy={attack.__name__: 1.5, **options}, **SEVEN)
+    strength = {"z": -1.5} if attack is alie else {"epsilon": 1.5}
+    faults = {"liars": 2, "attack": attack.__name__, "attack_options": strength}
+    trace = run(tmp_path, name, policy=options, **SEVEN | {"faults": faults})
     honest = honest_in(trace)
-    for before, x, found in zip(trace.x, trace.x[1:], trace.x[2:], strict=False):
-        sent = trace.step(x)
-        sent[~honest] = attack(trace.step(before)[honest])
+    for x, found in zip(trace.x, trace.x[1:], strict=False):
         for node in np.flatnonzero(honest):
+            sent = trace.step(x)
+            sent[~honest] = attack(sent[honest & (np.arange(7) != node)])
             assert_close(found[node], aggregate(sent[node], np.delete(sent, node, axis=0)))
 
 

@@ -27,8 +27,6 @@ NEEDS = {
     "push_sum": {"topology": {"kind": "exponential"}},
     "relay_sum": {"topology": {"kind": "star"}},
     "krum": {"topology": {"kind": "full"}, "experiment": {"nodes": 6}, **LIARS},
-    "alie": LIARS,
-    "ipm": LIARS,
 }
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final
 
-from gossamer.experiment._idle.classes import has_attacks, in_classes
+from gossamer.experiment._idle.classes import in_classes
 from gossamer.experiment._idle.findings import Idle, value_of
 from gossamer.experiment._idle.graphs import in_graph
 from gossamer.experiment._idle.lengths import after_the_end
@@ -67,6 +67,4 @@ def _is_excused(experiment: Setup, key: str) -> bool:
     """Tell whether an experiment has no use for an option, although it gets no warning about it."""
     if key.startswith("topology.") or key == "link.between":
         return experiment.policy.name in ("local", "fedavg")
-    if key.startswith("link."):
-        return experiment.policy.name == "local"
-    return key in ("policy.alie", "policy.ipm") and has_attacks(experiment) and not experiment.faults.liars
+    return key.startswith("link.") and experiment.policy.name == "local"

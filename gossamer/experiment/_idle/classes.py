@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Set
 from typing import TYPE_CHECKING, Final
 
-from gossamer.experiment._assumptions import assumed_by
 from gossamer.experiment._idle.findings import Idle, if_given
 from gossamer.experiment._idle.sections import takes_one_step
 from gossamer.experiment._own_rules import TAGS, split
@@ -49,31 +48,7 @@ def method_of(e: Setup) -> str | None:
     return None
 
 
-def has_attacks(e: Setup) -> bool:
-    """Tell whether the policy is one of the published attacks or defences, whose options set an attack's strength."""
-    return method_of(e) in ("alie", "ipm", "krum", "clipped_gossip")
-
-
-def _in_attacks(e: Setup) -> Iterator[Idle]:
-    values = e.own_values("policy")
-    assert e.policy.program is not None
-    if not e.faults.liars:
-        if "liars" not in assumed_by(e.policy.program):  # That assumption has its own warning.
-            yield from if_given(e, "policy", "alie ipm", "without liars", "set faults.liars above 0")
-    elif values["alie"] or values["ipm"]:
-        if e.faults.liar_count >= e.experiment.nodes:
-            what = "includes every node, so the attack has no honest models to start from"
-            yield Idle("faults.liars", what, "lower it")
-        if e.faults.lie != "none":
-            why = "while policy.alie or policy.ipm is above 0, since the liars then carry out that attack"
-            yield from if_given(e, "faults", "lie lie_factor", why, "set both to 0")
-    elif e.faults.lie == "none":
-        what = 'is "none", and policy.alie and policy.ipm are 0, so no node attacks'
-        yield Idle("faults.lie", what, "raise one of them, or choose a lie")
-
-
 def _in_clipped_gossip(e: Setup) -> Iterator[Idle]:
-    yield from _in_attacks(e)
     if e.own_values("policy")["radius"]:
         yield from if_given(e, "policy", "suspects", "with a fixed radius", "set policy.radius = 0")
 
@@ -135,9 +110,6 @@ def _in_steady(e: Setup) -> Iterator[Idle]:
 
 
 _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
-    "alie": _in_attacks,
-    "ipm": _in_attacks,
-    "krum": _in_attacks,
     "clipped_gossip": _in_clipped_gossip,
     "fedprox": _in_fedprox,
     "dfedavgm": _in_dfedavgm,

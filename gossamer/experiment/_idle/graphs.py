@@ -7,7 +7,7 @@ from typing import Final
 
 from gossamer._util.text import counted
 from gossamer.experiment._graphs import all_arcs
-from gossamer.experiment._idle.classes import has_attacks, method_of, read_only_by
+from gossamer.experiment._idle.classes import method_of, read_only_by
 from gossamer.experiment._idle.findings import Idle, if_given, is_given, value_of
 from gossamer.experiment._policies import SegmentedGossipPolicy
 from gossamer.experiment._setup import Setup
@@ -82,9 +82,6 @@ def _beyond_peers(e: Setup) -> Iterator[Idle]:
         yield Idle(key, f"is {asked}, but no node has more than {counted(most, 'peer')}", f"lower it to {most}")
     if e.policy.name == "gist" and is_given(e, "policy.spread") and _most_peers(e) == 1:
         yield from if_given(e, "policy", "spread", "where no node has more than one peer", "add links")
-    if has_attacks(e) and e.faults.liars and e.own_values("policy")["alie"] and e.plan().peers_max == 1:
-        what = "scales the spread of a liar's honest neighbours, which is 0 where no node has more than one"
-        yield Idle("policy.alie", what, "add links, or use policy.ipm")
     if e.policy.robust in ("median", "trimmed") and e.experiment.pace == "lockstep":
         values = e.policy.pulls if isinstance(e.policy, SegmentedGossipPolicy) else fifo_places(e, e.plan().peers_max)
         if values == 1:

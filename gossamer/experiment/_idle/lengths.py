@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from gossamer._util.text import counted
-from gossamer.experiment._idle.classes import has_attacks
 from gossamer.experiment._idle.findings import Idle, if_given, value_of
 from gossamer.experiment._setup import Setup
 
@@ -27,7 +26,3 @@ def after_the_end(e: Setup) -> Iterator[Idle]:
     yield from if_given(e, "policy", "error_feedback", "in a single round, which has no next message", _LONGER)
     if e.schedule.policy == "cosine":
         yield Idle("schedule.policy", "has no effect in a single round, which uses train.lr", _LONGER)
-    if has_attacks(e) and e.faults.liars:
-        for option in ("alie", "ipm"):
-            if e.own_values("policy")[option]:
-                yield Idle(f"policy.{option}", "has no effect in a single round, since attackers lag a round", _LONGER)

@@ -32,8 +32,6 @@ METHODS: Final[Mapping[str, str]] = {
     "tinygist_sdfa": "tinygist.py:TinyGistSdfa",
     "clipped_gossip": "byzantine.py:ClippedGossip",
     "krum": "byzantine.py:Krum",
-    "alie": "byzantine.py:Alie",
-    "ipm": "byzantine.py:Ipm",
     "dp_gaussian": "dp_gaussian.py:DpGaussian",
     "steady": "steady.py:Steady",
 }
