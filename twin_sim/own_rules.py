@@ -311,7 +311,6 @@ class OwnRules(Policy):
         part = np.full((len(state.w), len(who)), -1, np.int16)
         weight = np.empty(len(who), np.float32)
         messages = [packed[number][depth] for number in who]
-        self._columns += messages
         plain = state.w.copy()
         for column, (number, message) in enumerate(zip(who, messages, strict=True)):
             weight[column] = message.weight
@@ -324,10 +323,7 @@ class OwnRules(Policy):
             if message.own and self._programs[-1].needs["tells_lies"]:
                 plain[:, column] = message.values
         parts = encode(settings, state.units, part, 1, plain, weight, self._rules.indexed)
-        for column, message in enumerate(messages):
-            if (encoded := message.encoded) is not None:
-                parts.payload_bytes[0, column] = len(encoded.payload)
-                parts.rejected[0, column] = is_rejected(message.weight, encoded.arrays, settings.max_norm)
+        self.add_columns(messages, parts)
         if residual is not None:
             rest = plain - parts.values
             residual[:, who] = np.where(part == 0, np.where(np.isfinite(rest), rest, np.float32(0)), residual[:, who])
@@ -338,10 +334,17 @@ class OwnRules(Policy):
         assert self._settings.rules is not None
         return self._settings.rules
 
-    def add_forgeries(self, sent: Sent, replaced: I64) -> None:
-        """Note that an attack has added columns to what was last sent, which stand for the columns `replaced`."""
-        first = len(self._have_zero_gaps) - len(sent.parts.weight)
-        self._have_zero_gaps += [self._have_zero_gaps[first + column] for column in replaced]
+    def packed_in(self, sent: Sent) -> list[Packed]:
+        """Return the message of each column of what was sent last."""
+        return self._columns[len(self._columns) - len(sent.parts.weight) :]
+
+    def add_columns(self, messages: list[Packed], parts: Parts) -> None:
+        """Note the message of each further column of what is sent. Complete the columns of messages of arrays."""
+        self._columns += messages
+        for column, message in enumerate(messages):
+            if (encoded := message.encoded) is not None:
+                parts.payload_bytes[0, column] = len(encoded.payload)
+                parts.rejected[0, column] = is_rejected(message.weight, encoded.arrays, self._settings.max_norm)
 
     # --- merging ---------------------------------------------------------------------------------------------------
 

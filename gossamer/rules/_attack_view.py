@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 
+from gossamer.spec.array_message import Array, Encoded
 from gossamer.spec.constants import SERVER
 from gossamer.spec.nn import F32, I64, Bool
 from gossamer.spec.plan import Plan
@@ -24,6 +25,13 @@ class Content:
     field: float
     arrays: Arrays
     covered: Bool | None  # The coordinates of the model that it carries; None for a class's own arrays.
+    encoded: Encoded | None = None  # Those arrays as a message, if they are forged.
+
+    @classmethod
+    def of_arrays(cls, field: float, arrays: Sequence[Array]) -> Self:
+        """Return the content of a message of a class's own arrays."""
+        each = tuple(array[()] for array in arrays)
+        return cls(float(field), each if len(each) > 1 else each[0], None)
 
 
 @dataclass(frozen=True)
@@ -87,6 +95,11 @@ def _stacked(arrays: list[Any], like: Any) -> Any:
     stack = np.array(arrays) if arrays else np.empty((0, *like.shape), like.dtype)
     stack.flags.writeable = False
     return stack
+
+
+def each_array(message: Arrays) -> tuple[Any, ...]:
+    """Return a message's arrays as a tuple, even if it has only one."""
+    return message if isinstance(message, tuple) else (message,)
 
 
 def _copied(message: Arrays) -> Arrays:

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.rules._attack_view import Arrays, AttackView
+from gossamer.rules._attack_view import Arrays, AttackView, each_array
 from gossamer.spec.nn import F32
 
 __all__ = ["AttackView", "alie", "gaussian", "ipm", "isolation", "sign_flipping"]
@@ -81,11 +81,11 @@ def _forged(view: AttackView, key: object, forge: Callable[[F32, F32 | None], F3
     If the victim hears fewer than `fewest` honest nodes, all honest nodes count. Liars with the same `key` send the
     same values, which are computed once.
     """
-    true = _each(view.message)
+    true = each_array(view.message)
     key = key, view.victim, view.position, *((np.shape(one), one.dtype) for one in true)
     if key not in view.shared:
-        honest = _each(view.heard if len(view.heard_from) >= fewest else view.honest)
-        own = (None,) * len(true) if view.own is None else _each(view.own)
+        honest = each_array(view.heard if len(view.heard_from) >= fewest else view.honest)
+        own = (None,) * len(true) if view.own is None else each_array(view.own)
         view.shared[key] = [
             forge(x, mine) if _are_alike(one, x, mine) and len(x) >= fewest else None
             for one, x, mine in zip(true, honest, own, strict=True)
@@ -94,13 +94,9 @@ def _forged(view: AttackView, key: object, forge: Callable[[F32, F32 | None], F3
     return arrays if isinstance(view.message, tuple) else arrays[0]
 
 
-def _each(message: Arrays) -> tuple[Any, ...]:
-    return message if isinstance(message, tuple) else (message,)
-
-
 def _are_alike(true: Any, honest: Any, own: Any) -> bool:
     is_stacked = isinstance(honest, np.ndarray) and honest.shape[1:] == true.shape
-    return is_stacked and true.dtype.kind == "f" and (own is None or own.shape == true.shape)
+    return is_stacked and true.dtype.kind == "f" and true.ndim > 0 and (own is None or own.shape == true.shape)
 
 
 SHIPPED: Final[dict[str, Callable[..., Arrays]]] = {

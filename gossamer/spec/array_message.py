@@ -137,6 +137,18 @@ def encode(field: np.float32, arrays: Sequence[Array], bits: int) -> Encoded:
     return Encoded(b"".join(pieces), tuple(received))
 
 
+def blank_arrays(payload: bytes) -> tuple[float, list[Array]]:
+    """Return the weight field of a well-formed message, and zeros of the shape and type of each of its arrays."""
+    _, _, count, field = _HEADER.unpack_from(payload)
+    arrays, at = [], _HEADER.size
+    for _ in range(count):
+        element, rank = payload[at : at + 2]
+        *shape, body_bytes = struct.unpack_from(f"<{rank + 1}I", payload, at + 2)
+        arrays.append(np.zeros(shape, DTYPES[element]))
+        at += 2 + 4 * (rank + 1) + body_bytes
+    return field, arrays
+
+
 def _whole_body(numbers: NDArray[np.int64]) -> bytes:
     """Code each number's distance from the least, or if that is shorter the gaps between ascending numbers."""
     count = len(numbers)

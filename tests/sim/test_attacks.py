@@ -4,9 +4,11 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
+from gossamer.errors import RunError
 from tests.conformance.test_equal import assert_equal_everywhere, first_difference, prepare
 from tests.conformance.test_equal import run as rows_of
 from tests.conformance.test_independent_frames import BAD_LINK, CASES, small
+from tests.messages import mentions
 from tests.methods.tiny import adjacency, assert_close, metropolis, run
 
 # Nodes 1 and 6 lie. Node 0 hears both, node 4 one, node 7 none, and node 5 only a liar.
@@ -190,6 +192,75 @@ def test_a_true_message_arrives_as_without_an_attack(defence, tmp_path):
     honest = rows_of(prepare(tables, tmp_path), "native", tmp_path)
     tables["faults"] = {"liars": [0, 3], "attack": own_attack(tmp_path, "    return view.message")}
     assert first_difference(honest, rows_of(prepare(tables, tmp_path), "native", tmp_path)) is None
+
+
+ARRAYS = """
+import numpy as np
+from gossamer.rules import Rules
+
+class Arrays(Rules):
+    def share(self):
+        some = np.arange(min(1 + self.node, 8))
+        self.pack(1.0, self.w[:6].reshape(2, 3).copy(), some, self.w[some], some > 1, 0.5 + self.node)
+        self.send_all()
+
+    def merge(self):
+        for m in range(self.messages):
+            table, some, values, is_late, number = self.message(m)
+            self.w[:6] += 0.1 * table.ravel()
+            self.w[6] += 0.01 * (some.sum() + values.sum() + is_late.sum() + number)
+"""
+
+
+def with_arrays(folder):
+    (folder / "arrays.py").write_text(ARRAYS)
+    return "arrays.py:Arrays"
+
+
+def test_a_shipped_attack_forges_the_arrays_of_floats_that_are_alike(tmp_path):
+    trace = attacked(tmp_path, "sign_flipping", name=with_arrays(tmp_path))
+    x = trace.step(trace.x[0])
+    for node in HONEST:
+        received = x.copy()
+        received[LIARS] = sign_flipping(x, node)
+        heard = senders(node, range(8))
+        assert_close(trace.x[1, node, :6], x[node, :6] + 0.1 * received[heard, :6].sum(axis=0))
+        rest = sum(sum(range(n + 1)) + x[n, : n + 1].sum() + max(0, n - 1) + 0.5 + n for n in heard)
+        assert_close(trace.x[1, node, 6], x[node, 6] + 0.01 * rest)
+
+
+def test_both_engines_agree_on_forged_arrays_of_other_lengths(tmp_path):
+    body = """
+    tables, lists, _, _, numbers = view.honest
+    assert tables.shape == (3, 2, 3) and [len(one) for one in lists] == [2, 3, 5] and list(numbers) == [1.5, 2.5, 4.5]
+    some = np.arange(view.rng.integers(9))
+    if len(some) == 4:
+        return None
+    table = tables.sum(axis=0) + view.own[0] + (np.nan if len(some) == 5 else 0)
+    return table, some, view.weights(view.victim)[some], some % 2, view.message[4] + view.message[3].sum()"""
+    faults = {"liars": [0, 3], "attack": own_attack(tmp_path, body)}
+    link = {"loss": 0.05, "mtu_bytes": 90}
+    job = prepare(small(with_arrays(tmp_path), 8, frames="joined") | {"faults": faults, "link": link}, tmp_path)
+    found = rows_of(job, "native", tmp_path)
+    assert first_difference(rows_of(job, "numpy", tmp_path), found) is None
+    assert len({rows[0]["frames_sent"] for rows in found}) > 1
+    assert sum(row["messages_rejected"] for rows in found for row in rows) > 0
+
+
+@pytest.mark.parametrize(
+    ("result", "words"),
+    [
+        ("a, b, c, d", ("tuple of 5",)),
+        ("a, b + 0.5, c, d, e", ("array 1", "int64")),
+        ("a.ravel(), b, c, d, e", ("1 dimensions", "array 0", "2")),
+        ("a, b, np.zeros(99), d, e", ("[99]", "beyond")),
+    ],
+)
+def test_wrong_arrays_are_named(result, words, tmp_path):
+    attack = own_attack(tmp_path, f"    a, b, c, d, e = view.message\n    return {result}")
+    with pytest.raises(RunError) as error:
+        attacked(tmp_path, attack, name=with_arrays(tmp_path))
+    assert mentions(str(error.value), *words)
 
 
 def test_listed_liars_lie(tmp_path):

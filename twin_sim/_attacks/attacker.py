@@ -13,9 +13,11 @@ from gossamer._util.user_code import definition, in_words, line_in
 from gossamer.errors import RunError
 from gossamer.experiment._attack import load_attack
 from gossamer.job import Job
-from gossamer.rules._attack_view import AttackView, Content, Observed, Traffic
+from gossamer.rules._attack_view import AttackView, Content, Observed, Traffic, each_array
+from gossamer.spec.array_message import Array, encode
 from gossamer.spec.constants import PolicyKind
 from gossamer.spec.nn import F32
+from gossamer.spec.settings import Settings
 
 _FIX: Final = "correct the attack, and start a new run"
 
@@ -27,7 +29,8 @@ class Attacker:
         experiment = job.experiment
         self._function = partial(load_attack(experiment.faults), **deepcopy(experiment.faults.attack_options or {}))
         self._plan = job.plan
-        self.liars = experiment.liar_mask
+        self._settings = Settings.from_words(job.config)
+        self._liars = experiment.liar_mask
         program = experiment.policy.program
         self._sends_weights = experiment.policy.kind is not PolicyKind.CHOCO and not (
             program and "own values" in program.uses
@@ -39,7 +42,7 @@ class Attacker:
 
     def forge(self, traffic: Traffic) -> dict[int, Content | None]:
         """Return what is sent instead of some messages, by their rows; None stands for nothing. Raises RunError."""
-        observed = Observed(traffic, self._plan, self.liars)
+        observed = Observed(traffic, self._plan, self._liars)
         return {
             row: self._call(AttackView(observed, liar, victim, position), observed.content(row))
             for victim, senders in sorted(observed.by_receiver.items())
@@ -57,7 +60,7 @@ class Attacker:
             except (Exception, SystemExit) as error:
                 raise self._failure(view, f"failed with {in_words(error)}", error) from error
             try:
-                return None if result is None else _checked(result, view.field, true)
+                return None if result is None else self._checked(result, view.field, true)
             except ValueError as error:
                 raise self._failure(view, str(error)) from None
 
@@ -66,19 +69,51 @@ class Attacker:
         where = (error and line_in(file, error)) or f"{file}:{line}"
         return RunError(f"in round {view.round}, liar {view.liar}'s attack on {view.victim} {what}", where, _FIX)
 
+    def _checked(self, result: Any, given_field: Any, true: Content) -> Content:
+        """Return a copy of a result in the types of the true message. Raises ValueError."""
+        field = _floats(_numbers(given_field, "set the field to"))
+        if field.shape:
+            raise ValueError(f"set the field to an array of shape {list(field.shape)}, not a number")
+        if true.covered is not None:
+            values = _floats(_numbers(result, "returned"))
+            if values.shape != true.arrays.shape:
+                raise ValueError(f"returned the shape {list(values.shape)}, but the message has {[len(true.arrays)]}")
+            return Content(float(field), values, true.covered)
 
-def _checked(result: Any, field: Any, true: Content) -> Content:
-    """Return a copy of a result in the types of the true message. Raises ValueError."""
-    if (number := _numbers(field, "set the field to")).shape:
-        raise ValueError(f"set the field to an array of shape {list(number.shape)}, not a number")
-    values = _numbers(result, "returned").astype(np.float32)
-    if values.shape != true.arrays.shape:
-        raise ValueError(f"returned the shape {list(values.shape)}, but the message has {list(true.arrays.shape)}")
+        like = each_array(true.arrays)
+        if len(like) > 1 and not (isinstance(result, tuple | list) and len(result) == len(like)):
+            raise ValueError(f"did not return a tuple of {len(like)} arrays, as the message is")
+        given = result if len(like) > 1 else (result,)
+        arrays = [_array_like(*one) for one in zip(given, like, range(len(like)), strict=True)]
+        encoded = encode(field[()], arrays, self._settings.bits)
+        assert self._settings.rules is not None and self._settings.rules.arrays is not None
+        if not self._settings.rules.arrays.allows(arrays, len(encoded.payload)):
+            shapes = ", ".join(str(list(array.shape)) for array in arrays)
+            raise ValueError(
+                f"returned arrays of the shapes {shapes}, beyond the lengths or numbers that the class packs"
+            )
+        return Content(float(field), encoded.arrays, None, encoded)
+
+
+def _array_like(given: Any, true: Array, position: int) -> Array:
+    """Convert one array of a result to the type of the true one. Raises ValueError."""
+    array = _numbers(given, "returned")
+    if array.ndim != true.ndim:
+        raise ValueError(f"returned {array.ndim} dimensions for array {position}, but the message has {true.ndim}")
+    if true.dtype.kind == "f":
+        return _floats(array)
+    if not np.array_equal(converted := array.astype(true.dtype), array):
+        raise ValueError(f"returned values for array {position} that do not fit its type {true.dtype}")
+    return converted
+
+
+def _floats(array: Array) -> F32:
+    values = array.astype(np.float32, order="C")
     values[np.isnan(values)] = np.inf  # Receivers reject both, but quantization defines only this one.
-    return Content(float(np.float32(number)), values, true.covered)
+    return values
 
 
-def _numbers(given: Any, verb: str) -> np.ndarray:
+def _numbers(given: Any, verb: str) -> Array:
     try:
         values = np.asarray(given)
     except TypeError, ValueError, RuntimeError:  # Ragged lists, and tensors that need a gradient.

@@ -35,6 +35,8 @@ class NativeAttack:
         gaps = partial(attacker.gaps, nodes.w_of)
 
         def read(row: int) -> Content:
+            if nodes.has_arrays(int(rows[row])):
+                return Content.of_arrays(*nodes.read_arrays(int(rows[row])))
             values = gaps(int(src[row]))
             field, covered = nodes.read(int(rows[row]), values)
             return Content(field, values, covered)
@@ -53,7 +55,11 @@ class NativeAttack:
         for row, place, dst in zip(rows, places, listed["dst"][rows].tolist(), strict=True):
             if row not in forged:
                 nodes.send_payload(liar, int(listed["type"][row]), dst, payloads[place])
-            elif (content := forged[row]) is not None:
+            elif (content := forged[row]) is None:
+                continue
+            elif content.encoded is not None:
+                nodes.send_payload(liar, MessageType.SEGMENT, dst, content.encoded.payload)
+            else:
                 assert content.covered is not None
                 part = int.from_bytes(payloads[place][2:4], "little")
                 nodes.send_values(liar, dst, part, content.field, content.arrays, self._units_in(content.covered))

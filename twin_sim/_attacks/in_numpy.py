@@ -2,48 +2,64 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 import numpy as np
 
 from gossamer.rules._attack_view import Content, Traffic
-from gossamer.rules._sharing import Round
-from gossamer.spec.nn import F32, I64
-from gossamer.spec.sharing import encode
+from gossamer.rules._sharing import Policy, Round
+from gossamer.spec.nn import F32
+from gossamer.spec.sharing import Parts, encode
 from gossamer.twin_sim._attacks.attacker import Attacker
-from gossamer.twin_sim.own_rules import Sent, join_parts
+from gossamer.twin_sim.own_rules import OwnRules, Sent, join_parts
 
 
-def attacked(attacker: Attacker, state: Round, sent: Sent, indexed: bool) -> tuple[Sent, I64]:
-    """Return what is sent under attack. Each forgery is a further column; the second result has the column it replaces.
-
-    `indexed` says whether messages name their units.
-    """
+def attacked(attacker: Attacker, state: Round, policy: Policy, sent: Sent) -> Sent:
+    """Return what is sent under attack. Each forgery is a further column of the parts."""
     messages, parts = sent.messages, sent.parts
-    count = len(parts.payload_bytes)
+    packed = policy.packed_in(sent) if isinstance(policy, OwnRules) else []
 
     def weights(node: int) -> F32:
         return state.w[:, node]
 
     def read(row: int) -> Content:
         column = sent.column[row]
+        if packed and (encoded := packed[column].encoded) is not None:
+            return Content.of_arrays(parts.weight[column], encoded.arrays)
         covered = parts.part[:, column] == messages.part[row]
         values = np.where(covered, parts.values[:, column], attacker.gaps(weights, messages.src[row]))
         return Content(float(parts.weight[column]), values, covered)
 
-    payload = sent.column * count + messages.part
+    payload = sent.column * len(parts.payload_bytes) + messages.part
     gaps = partial(attacker.gaps, weights)
     forged = attacker.forge(Traffic(state.number, messages.src, messages.dst, payload, read, weights, gaps))
     contents = {row: content for row, content in forged.items() if content is not None}
-    rows = np.array(list(contents), np.int64)
-    replaced, column = sent.column[rows], sent.column.copy()
+    column = sent.column.copy()
     if contents:
-        part = parts.part[:, replaced]
-        part[part != messages.part[rows]] = -1
-        plain = np.stack([content.arrays for content in contents.values()], axis=1)
-        field = np.array([content.field for content in contents.values()], np.float32)
-        column[rows] = len(parts.weight) + np.arange(len(rows))
-        parts = join_parts([parts, encode(state.settings, state.units, part, count, plain, field, indexed)], len(plain))
+        added = _encoded(state, policy, sent, contents)
+        if isinstance(policy, OwnRules):
+            forgeries = [
+                replace(packed[column[row]], weight=np.float32(content.field), encoded=content.encoded)
+                for row, content in contents.items()
+            ]
+            policy.add_columns(forgeries, added)
+        column[list(contents)] = len(parts.weight) + np.arange(len(contents))
+        parts = join_parts([parts, added], len(state.w))
     is_sent = np.ones(len(column), np.bool_)
     is_sent[list(forged.keys() - contents.keys())] = False
-    return Sent(messages.only(is_sent), column[is_sent], parts), replaced
+    return Sent(messages.only(is_sent), column[is_sent], parts)
+
+
+def _encoded(state: Round, policy: Policy, sent: Sent, contents: dict[int, Content]) -> Parts:
+    """Quantize forgeries, given by the rows that they replace, into a column each."""
+    rows = list(contents)
+    part = sent.parts.part[:, sent.column[rows]]
+    part[part != sent.messages.part[rows]] = -1
+    plain = np.zeros(part.shape, np.float32)
+    for column, content in enumerate(contents.values()):
+        if content.encoded is None:
+            plain[:, column] = content.arrays
+    field = np.array([content.field for content in contents.values()], np.float32)
+    count, is_indexed = len(sent.parts.payload_bytes), policy.is_indexed(state.settings)
+    return encode(state.settings, state.units, part, count, plain, field, is_indexed)

@@ -1,4 +1,5 @@
 /* Read the messages that nodes have sent, and replace those of liars before they leave (SPEC.md 6.15). */
+#include "gs_array_message.h"
 #include "gs_native_internal.h"
 #include "gs_reader.h"
 
@@ -23,6 +24,15 @@ float gs_native_read(const gs_native_t *sender, const uint8_t *payload, size_t l
         }
     }
     return reader.segment.weight;
+}
+
+void gs_native_read_array(const gs_native_t *sender, const uint8_t *payload, size_t len, uint32_t position, void *out)
+{
+    gs_sent_array_t sent;
+    if (gs_array_message_find(payload, len, position, &sent)) {
+        const uint32_t type = sent.element == GS_ELEMENT_BOOL ? GS_RULES_BOOL : GS_RULES_I64; /* unless it has floats */
+        (void)gs_array_message_decode(&sender->node.config, &sent, out, type);
+    }
 }
 
 void gs_native_take_back(gs_native_t *native)
