@@ -19,6 +19,7 @@ import pytest
 
 from gossamer import native
 from gossamer.job import Job
+from gossamer.native._rules import rules_sources
 from gossamer.spec.constants import COORDINATOR, METRIC_WORDS, MessageType
 from gossamer.spec.image import shard_bytes
 from gossamer.spec.messages import Hello, Metrics, Peers, Provision, Segment
@@ -40,8 +41,8 @@ JOINED = {"policy": {"frames": "joined"}}  # The peer of these tests sends such 
 
 
 @cache
-def program() -> Path:
-    sources = [*native.core_sources(), native.FIRMWARE / "port" / "host" / "main.c"]
+def program(*rules: Path) -> Path:
+    sources = [*native.core_sources(), native.FIRMWARE / "port" / "host" / "main.c", *rules]
     return native.executable("gossamer-node-checked", sources, sanitize=True)
 
 
@@ -58,7 +59,13 @@ class Node:
         image.write_bytes(job.image)
         self.job = job
         self.line, theirs = socket.socketpair()
-        command = [str(program()), str(ID), str(image), str(theirs.fileno()), *([str(state)] if state else [])]
+        command = [
+            str(program(*rules_sources(job))),
+            str(ID),
+            str(image),
+            str(theirs.fileno()),
+            *([str(state)] if state else []),
+        ]
         with theirs:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, pass_fds=[theirs.fileno()]
@@ -126,21 +133,26 @@ def nothing(node: Node, number: int) -> bytes:
     return b""
 
 
+def set_up(node: Node, dirt: Dirt = nothing) -> None:
+    """Give a node its shard and its peers."""
+    node.greet()
+    x, y = node.job.shards[ID]
+    shard = shard_bytes(ID, x, y, 0)
+    held = 0
+    while held < len(shard):
+        node.send(dirt(node, 0))
+        node.tell(MessageType.PROVISION, Provision(len(shard), held, shard[held : held + 900]).pack())
+        held = int.from_bytes(node.hear(MessageType.ACK), "little")
+    node.tell(MessageType.PEERS, Peers((0, 1, 3)).pack())
+
+
 def run(node: Node, dirt: Dirt = nothing) -> list[Metrics]:
     """Take a node through two rounds with one message of a peer each; before each thing said comes dirt."""
 
     def soil(number: int) -> None:
         node.send(dirt(node, number))
 
-    node.greet()
-    x, y = node.job.shards[ID]
-    shard = shard_bytes(ID, x, y, 0)
-    held = 0
-    while held < len(shard):
-        soil(0)
-        node.tell(MessageType.PROVISION, Provision(len(shard), held, shard[held : held + 900]).pack())
-        held = int.from_bytes(node.hear(MessageType.ACK), "little")
-    node.tell(MessageType.PEERS, Peers((0, 1, 3)).pack())
+    set_up(node, dirt)
     reports = []
     for number in range(ROUNDS):
         soil(number)
