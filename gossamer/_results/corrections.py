@@ -15,7 +15,7 @@ from gossamer.experiment import Experiment, RulesPolicy, drains
 from gossamer.experiment._annotations import BOX_FORMATS
 from gossamer.experiment._assumptions import ASSUMPTIONS
 from gossamer.experiment._faults import effects
-from gossamer.experiment._former_rules import may_differ_from_python
+from gossamer.experiment._former_rules import may_differ_from_python, may_have_packed_as_model
 from gossamer.experiment._ignored_limits import has_free_batteries, out_of_range
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment._own_rules import split
@@ -194,6 +194,11 @@ CORRECTIONS: Final = (
         lambda run: run.experiment.data.has_rows,
         changes_samples=True,
         only_samples=True,
+    ),
+    Correction(
+        17,
+        "pack cut a longer vector to the model's size, and quantized whole numbers",
+        lambda run: may_have_packed_as_model(run.experiment),
     ),
     Correction(
         17,

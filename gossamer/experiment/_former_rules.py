@@ -1,4 +1,4 @@
-"""Tell whether an experiment's rule classes may have computed something else than Python, up to release 0.27."""
+"""Tell whether an experiment's rule classes may have computed something else in earlier releases."""
 
 from __future__ import annotations
 
@@ -20,6 +20,15 @@ def may_differ_from_python(experiment: Experiment) -> bool:
         return any(_may_differ(program, experiment) for program in programs)
     except GossamerError:
         return False
+
+
+def may_have_packed_as_model(experiment: Experiment) -> bool:
+    """Tell whether a translated class packs a vector that releases up to 0.31 took for a model, whatever it was."""
+    try:
+        program = experiment.policy.program
+    except GossamerError:
+        return False
+    return program is not None and len(program.read.sent) == 1
 
 
 def _may_differ(program: Program, experiment: Experiment) -> bool:

@@ -81,6 +81,17 @@ def test_some_corrections_depend_on_the_place_or_the_end_of_a_run():
     assert not faults(10, real) + faults(10, "", has_stopped=True)
 
 
+@pytest.mark.parametrize(
+    ("packed", "is_affected"),
+    [("np.arange(self.parameters)", True), ("np.append(self.w, 1.0)", True), ("self.w - self.start", False)],
+)
+def test_a_class_is_affected_if_its_vector_may_be_no_model(packed, is_affected, tmp_path):
+    methods = f"    def share(self):\n        self.pack(1.0, {packed})\n    def merge(self):\n        pass\n"
+    options = f"policy.name={rule(tmp_path, f'class Mine(Rules):\n{methods}')}"
+    assert ("pack cut" in faults(16, options)) == is_affected
+    assert "pack cut" not in faults(17, options)
+
+
 def test_a_new_run_stores_the_last_revision():
     assert [one.revision for one in CORRECTIONS] == sorted(one.revision for one in CORRECTIONS)
     assert gs.run("tiny.toml", engine="numpy", show=False).info["reading"] == REVISION >= 14

@@ -53,7 +53,7 @@ class Mine(Rules):
         for m in range(self.messages):
             indices, values, sample, counts = self.message(m)
             self.w[indices] += 0.1 * values / self.field(m)
-            self.w[:5] += 0.01 * sample * counts.sum()
+            self.w[:5] += 0.01 * sample[:5] * counts.sum()
 """
 
 

@@ -14,7 +14,9 @@ from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.messages import mentions
+from tests.rules.small_runs import rule
 from tests.rules.test_array_memory import ARRAYS, with_ballast
+from tests.rules.test_array_messages import SPARSE
 from tests.rules.test_learning import HEAD, LEARNING, mistakes
 
 pytestmark = pytest.mark.long
@@ -46,6 +48,17 @@ def test_boards_report_kept_fields_and_are_replayed(tmp_path: Path, capfd: pytes
     assert "of 2 of 2 nodes: the same bits" in capfd.readouterr().out
     run = read_run(next(out.rglob("metrics.jsonl")).parent)
     assert run.columns["messages_merged"].sum() > 0 and np.nanmin(run.extra["length"]) > 0
+
+
+@pytest.mark.parametrize("bursts", ["true", "false"])
+def test_boards_exchange_arrays_and_are_replayed(bursts, tmp_path, capfd):
+    file, out = write_fleet(tmp_path / "fleet", 100, labelled=(0, 1)), tmp_path / "boards"
+    sets = [f"--set=model.bursts={bursts}", f"--set=policy.name={rule(tmp_path, SPARSE)}"]
+    assert main(["fleet", "try", str(file), "--app", str(file.parent / "main.c"), "-o", str(out), *sets]) == 0
+    assert main(["fleet", "replay", str(out)]) == 0
+    assert "of 2 of 2 nodes: the same bits" in capfd.readouterr().out
+    run = read_run(next(out.rglob("metrics.jsonl")).parent)
+    assert run.columns["messages_merged"].sum() > 0 == run.columns["dropped_malformed"].sum()
 
 
 def test_a_board_names_the_mistake_of_its_rules_and_keeps_its_weights(
