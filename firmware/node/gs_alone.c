@@ -1,6 +1,6 @@
 /* What a node needs that learns without a PC: little memory, samples of its own, and answers (gs_node.h). */
 #include "gs_lean.h"
-#include "gs_node_internal.h"
+#include "rules/gs_own_rules.h"
 
 size_t gs_lean_arena_bytes(const gs_config_t *config)
 {
@@ -97,9 +97,9 @@ gs_err_t gs_node_tell_learned(const gs_node_t *node, gs_learned_t *learned)
         return GS_ERR_STATE;
     }
     const size_t bytes = node->config.model.parameters * sizeof(float);
-    if (learned->rounds ||
-        memcmp(learned->weights, node->w, bytes) != 0) { /* else it only listened, and heard nothing */
-        memcpy(learned->weights, node->w, bytes);
+    const float *model = gs_rules_model(node);
+    if (learned->rounds || memcmp(learned->weights, model, bytes) != 0) { /* else it only listened, and heard nothing */
+        memcpy(learned->weights, model, bytes);
         learned->rounds = node->state->rounds_done;
     }
     return GS_OK;

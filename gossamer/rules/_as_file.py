@@ -10,7 +10,7 @@ import sys
 import textwrap
 from collections.abc import Mapping
 from contextlib import suppress
-from types import FunctionType, ModuleType
+from types import FunctionType, ModuleType, NoneType
 from typing import Any, Final
 
 import numpy as np
@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 
 from gossamer.rules import declare, functions
 from gossamer.rules._library import PACKAGES, is_in_library
+from gossamer.rules._reading.lookup import NOTHING
 from gossamer.rules._reading.outside import FunctionText
 from gossamer.rules._reading.texts import find_text
 from gossamer.rules._reading.values import is_constant, is_same
@@ -26,7 +27,7 @@ from gossamer.rules.declare import TYPE_NAMES, Declared
 from gossamer.rules.errors import RulesError, RulesProblem
 from gossamer.rules.program import Role, load
 
-_CONSTANTS: Final = (bool, int, float, str, tuple, list, np.ndarray)
+_CONSTANTS: Final = (bool, int, float, str, tuple, list, np.ndarray, NoneType)
 _SPELLED_OUT_MAX: Final = 1024  # elements of a table; the digits of a large one would not fit into a rule file
 _LIBRARIES: Final = (math, np, np.linalg)
 # The modules that `_literal` names.
@@ -176,7 +177,7 @@ def _changes(cls: type, text: str, written: Mapping[str, Any]) -> str:
     indent = text.splitlines()[node.body[0].lineno - 1][: node.body[0].col_offset]
     lines = ""
     for name in sorted(before.keys() | now.keys()):
-        if _is_same(value := now.get(name), before.get(name)):
+        if _is_same(value := now.get(name, NOTHING), before.get(name, NOTHING)):
             continue
         if not isinstance(value, _CONSTANTS) or not indent.isspace():
             what = f"`{name}` was changed after the class was defined"

@@ -290,6 +290,12 @@ class Costs:
         work["crc.byte"] += 8 * self._parameters
         work["report"] += 1
         work.add(self._control(1))
+        work.add(self.finish_model())
+        return work
+
+    def finish_model(self) -> Work:
+        """Count the gradients that give a scored array its running statistics (SPEC.md 14.9)."""
+        work = Work()
         if self.rules is not None and self.rules.trains_scored and len(self.settings.model.statistics):
             work.add(self._gradient(self.settings.model), -(-SCORED_SAMPLES // self.settings.batch))
         return work

@@ -131,7 +131,7 @@ def _prices(costs: Costs, table: Table, traffic: Traffic, validated: int) -> Map
         "byte_sent": sending / wire_bytes,
         "byte_received": cycles(costs.receive_message()) / wire_bytes,
         "message_merged": merging / traffic.merged if traffic.merged else 0.0,
-        "after": cycles(costs.receive(Traffic())) + idle,
+        "after": cycles(costs.receive(Traffic())) + idle + cycles(costs.finish_model()),
         "checkpoint": cycles({"checkpoint.byte": checkpoint_bytes}),
         "checkpoint_bytes": checkpoint_bytes,
     }

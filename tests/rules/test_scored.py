@@ -13,6 +13,7 @@ from gossamer.cli import main
 from gossamer.errors import CoreError, ExperimentError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.rules import load
+from gossamer.rules.methods import Ditto
 from tests.rules.small_runs import ENGINES, SHARE, rule, simulate, tables
 
 # From round 1 on, the scored model is a node's first weights times its id plus 2, with a bias that favours one class.
@@ -143,6 +144,21 @@ def test_the_hash_tells_which_array_is_scored(tmp_path):
     names = ['"v"', '"first"', '"w"', "None"]
     hashes = [load(mine(tmp_path, MARKED.replace('"v"', name))).hash for name in names]
     assert len(set(hashes)) == 3 and hashes[3] == load(mine(tmp_path, MARKED.replace('scored = "v"', ""))).hash
+
+
+def test_it_cannot_be_set_in_a_method(tmp_path):
+    with pytest.raises(ExperimentError, match="set it in the body"):
+        gs.check(tables(mine(tmp_path, '    def __init__(self):\n        self.scored = "v"\n')))
+
+
+def test_a_class_of_a_notebook_can_switch_it_off(tmp_path):
+    class Shared(Ditto):
+        scored = None
+
+    shared, personal = (simulate(one, tmp_path / name, model=BATCH_NORM) for name, one in [("a", Shared), ("b", Ditto)])
+    assert np.array_equal(shared.tensor_crcs, personal.tensor_crcs)
+    assert (shared.columns["weights_crc"] != personal.columns["weights_crc"]).all()
+    assert personal.cost.seconds > shared.cost.seconds, "measuring the running statistics takes time"
 
 
 def test_fleets_refuse_it():

@@ -82,6 +82,7 @@ def test_built_in_policies_merge_the_weights_before_the_merge(policy, engine, tm
 
 def test_the_score_counts_honest_nodes_and_the_last_test_of_absent_ones_even_after_resuming(tmp_path):
     def score(view):
+        assert np.isnan(view.scores[~view.honest]).all()
         return {"seen": view.score, "honest": view.honest}
 
     settings = tables("dpsgd", experiment={"rounds": 2, "eval_every": 1}, faults={"liars": 1}, churn={"away": 0.4})

@@ -27,6 +27,8 @@ def scored_mistake(
     if not isinstance(value, str):
         if same := [name for name, one in fields.items() if one is value and name != "scored"]:
             return "`scored` takes the name of the array", f'write scored = "{same[0]}"'
+        if value is None and "scored" in undeclared and "scored" not in read:
+            return "`scored` is read before any method runs", 'set it in the body of the class, as in scored = "v"'
         if value is None or "scored" in read or isinstance(value, Declared) or callable(value):
             return None  # The class may use the name for something of its own.
         return f"`scored` takes the name of one kept array, and not {value!r}", 'write a name, as in scored = "v"'

@@ -43,6 +43,6 @@ def _joined(arrays: Sequence[NDArray[Any] | None]) -> NDArray[Any]:
     kind = np.result_type(*{array.dtype for array in given.values()})
     joined = np.zeros((len(arrays), *shape), np.int64 if kind.kind in "iu" else kind)
     for node, array in given.items():
-        joined[node, *map(slice, array.shape)] = array
+        joined[node : node + 1, *(slice(0, side) for side in array.shape)] = array
     joined.setflags(write=False)
     return np.moveaxis(joined, 0, -1)

@@ -28,8 +28,6 @@ from gossamer.runs._metrics.built_in import BUILT_IN, Callback
 from gossamer.runs._metrics.callbacks import call, load_callback
 from gossamer.runs._metrics.view import Evaluation, read_only, read_states
 from gossamer.spec.nn import F32
-from gossamer.spec.robust import liars
-from gossamer.spec.settings import Settings
 from gossamer.timing._workload import Workload
 from gossamer.twin_sim.watching import watch
 
@@ -85,7 +83,7 @@ class _Measured:
         self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
         self._job, self._head = job, job.experiment.experiment
         self._inference = inference
-        self._honest = read_only(~liars(Settings.from_words(job.config)))
+        self._honest = read_only(~job.experiment.liar_mask)
         self._parted = False  # the twin no longer has the nodes' weights
         self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()
         if self._head.pace == "free":  # nodes end a round at different times
@@ -150,7 +148,8 @@ class _Measured:
         states = self._states_after(number)
         if weights is None or not present.any():
             return
-        self._scores = read_only(standing_scores(row_scores(rows)[None], self._scores)[0])
+        scores = np.where(self._job.experiment.honest_mask, row_scores(rows), np.nan)
+        self._scores = read_only(standing_scores(scores[None], self._scores)[0])
         view = Evaluation(
             number, read_only(weights), read_only(present), self._honest, self._scores, self._inference, states
         )

@@ -38,14 +38,14 @@ class Evaluation:
     honest: Bool
     """Whether each node is honest, that is, not among `faults.liars`, [N]."""
     scores: NDArray[np.float64]
-    """Each node's metric on the common test samples, such as its accuracy, [N]. An absent node has its last, or NaN."""
+    """Each node's metric on the common test samples, [N]. An absent node has its last one, and a liar NaN."""
     _inference: Inference = field(repr=False)
     _states: NodeStates = field(repr=False)
 
     @property
     def score(self) -> float:
         """The round's score as the run reports it, which is the mean of the honest nodes' `scores`."""
-        return float(node_means(self.scores[None, self.honest])[0])
+        return float(node_means(self.scores[None])[0])
 
     @cached_property
     def weights_before_merge(self) -> F32:
