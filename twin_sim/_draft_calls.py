@@ -15,9 +15,9 @@ from gossamer.native import FIRMWARE, declarations
 from gossamer.rules import Rules, RulesFaultError
 from gossamer.rules._drafts.program import Draft
 from gossamer.rules._drafts.runner import Runner
-from gossamer.rules._kept import Fields
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE
 from gossamer.rules.author import F32, State
+from gossamer.rules.declare import Fields
 from gossamer.rules.program import layers_of
 from gossamer.spec.array_message import DTYPES, Array, element_of
 from gossamer.spec.constants import RULES_FAULTS, Element

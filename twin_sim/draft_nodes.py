@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from gossamer._network.frames import Frames, FrameTable
 from gossamer.job import Job
 from gossamer.native._core import core_path
-from gossamer.rules._kept import Fields
+from gossamer.rules.declare import Fields
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 Request = tuple[Callable[[], Any], Future[Any]]

@@ -26,7 +26,7 @@ from gossamer.link._in_process import InProcess
 from gossamer.link._states import StateLog
 from gossamer.link.free import FreeCoordinator, medium_of
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.rules._kept import Fields
+from gossamer.rules.declare import Fields
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.image import shard_bytes
 from gossamer.spec.wire import Header

@@ -16,9 +16,9 @@ from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.rules import Node, Program, RulesFaultError
-from gossamer.rules._kept import Fields
 from gossamer.rules._sharing import Policy, Round
 from gossamer.rules.author import Message, Packed
+from gossamer.rules.declare import Fields
 from gossamer.spec.array_message import is_rejected
 from gossamer.spec.constants import CORE_ERRORS
 from gossamer.spec.local import epoch_steps

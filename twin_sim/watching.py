@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Protocol, cast
 
 from gossamer.place import Place
-from gossamer.rules._kept import Fields
+from gossamer.rules.declare import Fields
 from gossamer.spec.nn import F32
 
 

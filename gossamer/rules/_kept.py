@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Buffer, Mapping
-from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gossamer.rules._layout import arrays, count, singles
 from gossamer.rules._reading.classes import ReadClass
-
-type Fields = dict[str, NDArray[Any]]
+from gossamer.rules.declare import Fields
 
 
 def fields_in(read: ReadClass, memory: Buffer, known: Mapping[str, int]) -> Fields:

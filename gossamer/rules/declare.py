@@ -21,6 +21,7 @@ Array = NDArray[_Element]
 TYPE_NAMES: Final[dict[Any, str]] = {u16: "u16", u32: "u32", np.int32: "i32", f32: "f32", bool: "bool"}
 ROUNDS_MAX: Final = 8  # in one `rounds` option
 
+type Fields = dict[str, NDArray[Any]]  # The values of a node's kept fields, by name.
 Size = int | str | tuple[int | str, ...] | None
 
 

@@ -21,7 +21,6 @@ from gossamer.rules._drafts.live import live_object
 from gossamer.rules._drafts.runner import Runner, metric_type
 from gossamer.rules._drafts.siblings import sibling_names, sibling_texts
 from gossamer.rules._drafts.usage import usage_of
-from gossamer.rules._kept import Fields
 from gossamer.rules._layout import needs_of
 from gossamer.rules._reading.classes import ReadClass
 from gossamer.rules._reading.file import class_of_run, read_text
@@ -30,7 +29,7 @@ from gossamer.rules._reading.texts import ClassText
 from gossamer.rules._reading.without_running import is_trusted, trusting
 from gossamer.rules._table import ENTRIES, OF_MODELS, PLANS
 from gossamer.rules.author import F32, Rules, State
-from gossamer.rules.declare import TYPE_NAMES, Declared
+from gossamer.rules.declare import TYPE_NAMES, Declared, Fields
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 from gossamer.rules.node import Node
 from gossamer.rules.program import Option, Plan, Program, Role, hash_of, load_with

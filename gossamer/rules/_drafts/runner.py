@@ -13,11 +13,10 @@ import numpy as np
 from gossamer.errors import CoreError
 from gossamer.rules._drafts.declarations import Declarations, length_of, names_in, sides_of
 from gossamer.rules._drafts.interface import Access, InterfaceError, instance_of
-from gossamer.rules._kept import Fields
 from gossamer.rules._reading.imported import noting_files
 from gossamer.rules._table import ENTRIES
 from gossamer.rules.author import F32, Rules
-from gossamer.rules.declare import Declared
+from gossamer.rules.declare import Declared, Fields
 from gossamer.rules.errors import RulesFaultError
 from gossamer.spec.constants import CORE_ERRORS
 

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.rules._kept import Fields
+from gossamer.rules.declare import Fields
 
 
 class KeptFields(Mapping[str, NDArray[Any]]):
