@@ -110,6 +110,7 @@ VERBS: Final[dict[str, Deed]] = {
     "bias_start": Deed("u32", (("u32",),)),
     "is_batch_norm": Deed("u32", (("u32",),)),
     "layer_end": Deed("u32", (("u32",),)),
+    "layer_outputs": Deed("u32", (("u32",),)),
     "message": Deed("f32[]", (("u32",),)),
     "field": Deed("f32", (("u32",),)),
     "send_all": Deed("none", ((),)),
@@ -119,7 +120,9 @@ OF_MODELS: Final = frozenset({"read", "pack_part", "pack_units"})  # With these,
 KEYED: Final = ("draw", "common_draw")  # They take any whole numbers, modulo 2^32.
 OF_DRAWS: Final = ("below", "unit")  # So do these, as their first argument.
 COSTLY: Final = ("read", "message", "compute", "backward", "validate", "common_draw")  # They may take steps.
-_ANYWHERE: Final = frozenset({"peer", "layer_start", "bias_start", "layer_end", "is_batch_norm", "common_draw"})
+_ANYWHERE: Final = frozenset(
+    {"peer", "layer_start", "bias_start", "layer_end", "layer_outputs", "is_batch_norm", "common_draw"}
+)
 
 # Names that the first release did not have. A class may have a field, constant or method of such a name, which wins.
 YIELDING: Final = _ANYWHERE | {

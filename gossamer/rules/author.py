@@ -104,7 +104,7 @@ class State:
     requests: frozenset[tuple[int, int]] = frozenset()
     drawn: U32 = field(default_factory=lambda: np.zeros(0, np.uint32), compare=False, repr=False)
     drawn_for: tuple[int, int] | None = None  # the round and the block of draws that `drawn` holds
-    layers: Sequence[tuple[int, ...]] = ()  # of each: layer_start, bias_start, layer_end and is_batch_norm
+    layers: Sequence[tuple[int, ...]] = ()  # of each: layer_start, bias_start, layer_end, is_batch_norm, layer_outputs
     moves: bool = False  # whether the class changes the weights
     peer_ids: Sequence[int] = range(2**16)
     waiting: Sequence[Message] = ()
@@ -279,6 +279,10 @@ class Rules:
     def layer_end(self, layer: Any) -> Any:
         """Return the index in `w` just after a layer's last bias."""
         return _edge(self, layer, 2)
+
+    def layer_outputs(self, layer: Any) -> Any:
+        """Return a layer's number of outputs or output channels. Its weights have one row for each."""
+        return _edge(self, layer, 4)
 
     def is_batch_norm(self, layer: Any) -> Any:
         """Return 1 if a layer is a batch normalization, whose weights include its running statistics, and else 0."""

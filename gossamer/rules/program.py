@@ -422,9 +422,9 @@ def differ_only_in_parents(program: Program, copy: Program) -> bool:
 def layers_of(model: Model | None, parameters: int) -> list[tuple[int, ...]]:
     """Return the results of the layer verbs for each trained layer."""
     if model is None:
-        return [(0, parameters, parameters, 0)]
+        return [(0, parameters, parameters, 0, 1)]
     return [
-        (block.at, block.at + block.weights, block.at + block.size, model.layers[block.layer].tracks)
+        (block.at, block.at + block.weights, block.at + block.size, model.layers[block.layer].tracks, block.outputs)
         for block in model.trainable
     ]
 

@@ -116,6 +116,8 @@ uint32_t gs_rules_layer_start(gs_rules_node_t *node, uint32_t layer, const char 
 uint32_t gs_rules_bias_start(gs_rules_node_t *node, uint32_t layer, const char *where);
 uint32_t gs_rules_is_batch_norm(gs_rules_node_t *node, uint32_t layer, const char *where);
 uint32_t gs_rules_layer_end(gs_rules_node_t *node, uint32_t layer, const char *where);
+/* The number of rows of its weights. */
+uint32_t gs_rules_layer_outputs(gs_rules_node_t *node, uint32_t layer, const char *where);
 
 /* In `see_gradient`: make `gradient`, `outputs`, `logits` and `logit_gradient` anew, from `w`, the step's batch and
    `targets`. If the policy calls it, the schedule's `see_gradient` follows. */

@@ -35,6 +35,12 @@ uint32_t gs_rules_layer_end(gs_rules_node_t *view, uint32_t number, const char *
     return layer ? layer->at + gs_layer_parameters(layer) : 0;
 }
 
+uint32_t gs_rules_layer_outputs(gs_rules_node_t *view, uint32_t number, const char *where)
+{
+    const gs_layer_t *layer = trained_layer(view, number, where);
+    return layer ? layer->outputs : 0;
+}
+
 uint32_t gs_rules_is_batch_norm(gs_rules_node_t *view, uint32_t number, const char *where)
 {
     const gs_layer_t *layer = trained_layer(view, number, where);

@@ -23,7 +23,7 @@ _TYPICAL_OPTION: Final = 8
 _FACT_BOUNDS: Final = {"peers": "peers_max", "places": "peers_max", "messages": "messages_max", "node": "nodes"}
 _VERB_BOUNDS: Final = {
     **dict.fromkeys(("choose", "sender"), "peers_max"),
-    **dict.fromkeys(("layer_start", "bias_start", "layer_end"), "parameters"),
+    **dict.fromkeys(("layer_start", "bias_start", "layer_end", "layer_outputs"), "parameters"),
 }
 
 

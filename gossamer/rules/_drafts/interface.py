@@ -258,6 +258,9 @@ class Interface(Rules):
     def layer_end(self, layer: Any) -> int:
         return int(access_of(self).core.layer_end(_whole(layer, "LAYER")))
 
+    def layer_outputs(self, layer: Any) -> int:
+        return int(access_of(self).core.layer_outputs(_whole(layer, "LAYER")))
+
     def is_batch_norm(self, layer: Any) -> int:
         return int(access_of(self).core.is_batch_norm(_whole(layer, "LAYER")))
 

@@ -71,7 +71,8 @@ _ALLOWED: Final = [*BUILTINS.values(), *(value for names in MODULES.values() for
 _CALLABLE: Final = {id(value) for value in _ALLOWED if callable(value) and not is_rules(value)} - {id(declare.Array)}
 _PASSABLE: Final = {id(value) for value in _ALLOWED}
 _OF_THE_NODE: Final = [
-    getattr(Rules, name) for name in (*PLANS, "layer_start", "bias_start", "layer_end", "is_batch_norm")
+    getattr(Rules, name)
+    for name in (*PLANS, "layer_start", "bias_start", "layer_end", "layer_outputs", "is_batch_norm")
 ]
 
 

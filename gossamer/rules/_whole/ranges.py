@@ -25,7 +25,7 @@ _PEER: Final = Span(0, 2**16)
 _OFFSET: Final = Span(0, 2**30)  # A node addresses its floats with 32 bits.
 _OF_NODE: Final = {
     **dict.fromkeys(("peers", "peers_max", "layers", "choose", "sender", "is_batch_norm"), _PEER),
-    **dict.fromkeys(("parameters", "layer_start", "bias_start", "layer_end"), _OFFSET),
+    **dict.fromkeys(("parameters", "layer_start", "bias_start", "layer_end", "layer_outputs"), _OFFSET),
 }
 _PATIENCE: Final = 4  # A span that has grown so often jumps to the limits of a type, so that the search ends.
 
