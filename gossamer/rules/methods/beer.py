@@ -8,10 +8,8 @@ h and u are what the neighbours know of the model x and the gradient tracker v. 
 selects, and W has Metropolis weights. A node keeps its row of (W - I) h and (W - I) u, not a copy for each neighbour.
 """
 
-from gossamer.rules import Array, f32, kept, option, scratch, u32
+from gossamer.rules import f32, kept, option, scratch
 from gossamer.rules.methods.metropolis import Metropolis
-
-MODEL, TRACKER = 0, 1
 
 
 class Beer(Metropolis):
@@ -24,37 +22,25 @@ class Beer(Metropolis):
     known_model, known_tracker = kept(f32, 0.0, "parameters"), kept(f32, 0.0, "parameters")  # h, u
     model_gap, tracker_gap = kept(f32, 0.0, "parameters"), kept(f32, 0.0, "parameters")  # (W - I) h, (W - I) u
     sent_model, sent_tracker = scratch(f32, "parameters"), scratch(f32, "parameters")
-    received = scratch(f32, "parameters")
-
-    def most_messages(self):
-        return 2 * self.peers
 
     def see_gradient(self):
-        for i in range(self.parameters):
-            gradient = self.gradient[i] + self.weight_decay * self.w[i]
-            self.tracker[i] += self.gamma * self.tracker_gap[i] + gradient - self.last_gradient[i]
-            self.last_gradient[i] = gradient
-            self.w[i] += self.gamma * self.model_gap[i]
-            self.gradient[i] = self.tracker[i] - self.weight_decay * self.w[i]  # which the optimizer adds back
+        gradient = self.gradient + self.weight_decay * self.w
+        self.tracker += self.gamma * self.tracker_gap + gradient - self.last_gradient
+        self.last_gradient = gradient
+        self.w += self.gamma * self.model_gap
+        self.gradient = self.tracker - self.weight_decay * self.w  # The optimizer adds the decay once more.
 
     def share(self):
-        self.broadcast(MODEL, self.w, self.known_model, self.sent_model)
-        self.broadcast(TRACKER, self.tracker, self.known_tracker, self.sent_tracker)
-
-    def broadcast(self, kind: u32, vector: Array[f32], known: Array[f32], sent: Array[f32]):
-        sent[:] = vector - known
-        self.pack(2 * self.peers + kind, sent)  # quantizes `sent`; the field holds the degree and the kind
+        self.sent_model = self.w - self.known_model
+        self.sent_tracker = self.tracker - self.known_tracker
+        self.pack(self.peers, self.sent_model, self.sent_tracker)  # quantizes both
         self.send_all()
-        known += sent
+        self.known_model += self.sent_model
+        self.known_tracker += self.sent_tracker
 
     def merge(self):
         for m in range(self.messages):
-            field = u32(self.read(m, self.received))
-            weight = self.metropolis_weight(field // 2)
-            if field % 2 == MODEL:
-                self.mix(self.model_gap, self.sent_model, weight)
-            else:
-                self.mix(self.tracker_gap, self.sent_tracker, weight)
-
-    def mix(self, gap: Array[f32], sent: Array[f32], weight: f32):
-        gap += weight * (self.received - sent)
+            model, tracker = self.message(m)
+            weight = self.metropolis_weight(self.field(m))
+            self.model_gap += weight * (model - self.sent_model)
+            self.tracker_gap += weight * (tracker - self.sent_tracker)

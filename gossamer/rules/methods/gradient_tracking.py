@@ -4,10 +4,8 @@ x' = W x - rate * s and s' = W s + g(x') - g(x), with Metropolis weights W. The 
 mean of the latest gradients. Each link carries two vectors per round.
 """
 
-from gossamer.rules import Array, f32, kept, scratch, u32
+from gossamer.rules import f32, kept, scratch
 from gossamer.rules.methods.metropolis import Metropolis
-
-MODEL, TRACKER = 0, 1
 
 
 class GradientTracking(Metropolis):
@@ -17,43 +15,20 @@ class GradientTracking(Metropolis):
     tracker = kept(f32, 0.0, "parameters")
     last_gradient = kept(f32, 0.0, "parameters")
     sent_model, sent_tracker = scratch(f32, "parameters"), scratch(f32, "parameters")  # as the peers read them
-    received = scratch(f32, "parameters")
-    totals = scratch(f32, 2)  # of the weights, by kind; above 1 if a peer sent several messages
-
-    def most_messages(self):
-        return 2 * self.peers
 
     def see_gradient(self):
-        for i in range(self.parameters):
-            decay = self.weight_decay * self.w[i]  # part of the gradient; the optimizer adds it once more
-            gradient = self.gradient[i] + decay
-            self.tracker[i] += gradient - self.last_gradient[i]
-            self.last_gradient[i] = gradient
-            self.gradient[i] = self.tracker[i] - decay
+        gradient = self.gradient + self.weight_decay * self.w
+        self.tracker += gradient - self.last_gradient
+        self.last_gradient = gradient
+        self.gradient = self.tracker - self.weight_decay * self.w  # The optimizer adds the decay once more.
 
     def share(self):
-        self.broadcast(MODEL, self.start, self.sent_model)
-        self.broadcast(TRACKER, self.tracker, self.sent_tracker)
-
-    def broadcast(self, kind: u32, vector: Array[f32], sent: Array[f32]):
-        sent[:] = vector
-        self.pack(2 * self.peers + kind, sent)  # the field holds the degree and the kind
+        self.sent_model, self.sent_tracker = self.start, self.tracker
+        self.pack(self.peers, self.sent_model, self.sent_tracker)
         self.send_all()
 
     def merge(self):
-        for m in range(self.messages):
-            field = u32(self.read(m, self.received))
-            self.totals[field % 2] += self.metropolis(field)
-        for m in range(self.messages):
-            field = u32(self.read(m, self.received))
-            weight = self.metropolis(field) / max(1.0, self.totals[field % 2])
-            if field % 2 == MODEL:
-                self.mix(self.w, self.sent_model, weight)
-            else:
-                self.mix(self.tracker, self.sent_tracker, weight)
-
-    def metropolis(self, field: u32) -> f32:
-        return self.metropolis_weight(field // 2)
-
-    def mix(self, vector: Array[f32], sent: Array[f32], weight: f32):
-        vector += weight * (self.received - sent)
+        for m, weight in enumerate(self.mixing_weights()):
+            model, tracker = self.message(m)
+            self.w += weight * (model - self.sent_model)
+            self.tracker += weight * (tracker - self.sent_tracker)
