@@ -52,7 +52,7 @@ CHANGED: Options = {
     **{"gamma": 0.2, "pushes": 1, "beta": 0.5, "mu": 0.5, "theta": 0.5, "rho": 0.5, "personal": 2, "density": 0.8},
     **{"drop": 0.1, "sampled": 3, "top": 1, "search_rounds": 2, "fragments": 4, "copies": 1},
     **{"suspects": 2, "radius": 0.01, "keep": 2, "bound": 0.01, "noise": 0.5, "by_success": True, "reshuffle": False},
-    **{"pieces": 3, "gain": 0.6, "fade": 0.5, "probes": 1, "lam": 0.5},
+    **{"pieces": 3, "gain": 0.6, "fade": 0.5, "percent": 50, "trigger": 1e6, "probes": 1, "lam": 0.5},
 }
 # Gossamer fills these in, except `frames`, which changes the traffic even where it leaves the weights alone.
 NOT_TRIED = {"name", "hash", "everybody", "asks", "fifo", "frames"}

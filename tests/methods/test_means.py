@@ -18,7 +18,8 @@ NODES, PARAMETERS = 6, 68
 # Each parameter is 1 on one node and 0 on the others, so it shows the weight of that node in every mean.
 STARTS = np.eye(NODES)[np.arange(PARAMETERS) % NODES]
 LOCKSTEP_ONLY = ("segmented_gossip", "gossipfl", "fedavg", "pens")
-NO_MEAN_OF_MODELS = ("choco", "jwins")  # the first sends differences, in lockstep only; the second has a test below
+# These send differences or projections, in lockstep only, except jwins, which has a test below.
+NO_MEAN_OF_MODELS = ("choco", "sparq", "power_gossip", "jwins")
 OPTIONS: dict[str, dict[str, Any]] = {
     "dp_gaussian": {"noise": 0.0},
     "clipped_gossip": {"radius": 100.0},

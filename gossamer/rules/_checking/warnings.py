@@ -30,13 +30,15 @@ def _uncalled(read: ReadClass) -> Iterator[RulesProblem]:
     """Yield the methods that neither the node nor another method calls; an overridden method counts as a caller."""
     # A built-in parent may offer helpers that a class does not need.
     texts = [text for text in read.texts if not is_in_library(text.scope.get("__name__", ""))]
-    methods = [(text.source, n) for text in texts for n in text.node.body if isinstance(n, ast.FunctionDef)]
+    methods = [(text, n) for text in texts for n in text.node.body if isinstance(n, ast.FunctionDef)]
     entries = [name for name in ENTRIES if name not in read.helpers]
     called = {*entries, *PLANS, *read.authors, *called_names(read.texts)}
-    for source, method in methods:
-        if method.name not in called and not method.name.startswith("__"):
+    # The Python form renames the calls of helpers that are typed by their arguments, so these are found by their lines.
+    reached = {(author.file, author.function.lineno) for author in read.authors.values()}
+    for text, method in methods:
+        if method.name not in called and not method.name.startswith("__") and (text.file, method.lineno) not in reached:
             what = f"nothing calls `{method.name}`, so it is not checked and has no effect"
-            yield source.problem(method.lineno, what, f"a node calls only {', '.join(entries)}")
+            yield text.source.problem(method.lineno, what, f"a node calls only {', '.join(entries)}")
 
 
 def _weights_beside_merge(read: ReadClass) -> Iterator[RulesProblem]:

@@ -25,6 +25,8 @@ METHODS: Final[Mapping[str, str]] = {
     "dispfl": "dispfl.py:DisPfl",
     "pens": "pens.py:Pens",
     "jwins": "jwins.py:Jwins",
+    "power_gossip": "power_gossip.py:PowerGossip",
+    "sparq": "sparq.py:Sparq",
     "divshare": "divshare.py:DivShare",
     "dfa": "dfa.py:Dfa",
     "sdfa": "dfa.py:Sdfa",
