@@ -172,6 +172,17 @@ def test_a_stored_run_resumes_and_repeats(name, where, stored):
 
 
 @pytest.mark.long
+def test_a_run_of_0_31_resumes_although_its_method_has_other_messages_or_fewer_options(stored):
+    common = ["run", "tiny.toml", "--engine=numpy", "--set=train.local_steps=1"]
+    commands = {name: [*common, f"--set=policy.name={name}"] for name in ("beer", "clipped_gossip")}
+    begun = [[*words, f"--out={name}", "--set=experiment.rounds=2"] for name, words in commands.items()]
+    whole = [[*words, f"--out=whole-{name}"] for name, words in commands.items()]
+    run_released(V0_31_0, f"from gossamer.cli import main\nassert not any(map(main, {[*begun, *whole]}))")
+    for name, words in commands.items():
+        assert main([*words, f"--out={name}", "--resume", "--equal-to", f"whole-{name}"]) == 0
+
+
+@pytest.mark.long
 def test_a_stored_free_run_replays(stored):
     assert read_run(Path("free")).columns["messages_merged"].any()
     assert main(["experiment", "replay", "free"]) == 0
