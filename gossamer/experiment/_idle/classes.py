@@ -104,6 +104,11 @@ def _in_tinygist_sdfa(e: Setup) -> Iterator[Idle]:
         yield from if_given(e, "policy", "reshuffle", "with a single segment", "raise policy.segments")
 
 
+def _in_sparq(e: Setup) -> Iterator[Idle]:
+    if e.own_values("policy")["gamma"] == 0:
+        yield from if_given(e, "policy", "percent trigger", "with gamma = 0, which mixes nothing", "raise policy.gamma")
+
+
 def _in_steady(e: Setup) -> Iterator[Idle]:
     if e.own_values("policy")["gain"] == 0:
         yield from if_given(e, "policy", "fade", "with gain = 0, since the drift stays 0", "raise policy.gain")
@@ -118,5 +123,6 @@ _IN_METHODS: Final[dict[str, Callable[[Setup], Iterator[Idle]]]] = {
     "dp_gaussian": _in_dp_gaussian,
     "pens": _in_pens,
     "tinygist_sdfa": _in_tinygist_sdfa,
+    "sparq": _in_sparq,
     "steady": _in_steady,
 }
