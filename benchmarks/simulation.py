@@ -24,7 +24,7 @@ import rivals
 from checkouts import THIS, Checkout
 from rivals import export
 from rivals.forms import FORMS
-from workloads import EXPERIMENT, OTHER_SIZES, WORKS, Work
+from workloads import ARRAY_WORKS, EXPERIMENT, OTHER_SIZES, WORKS, Work
 
 from gossamer.errors import GossamerError
 
@@ -39,7 +39,7 @@ OURS: Final = "Gossamer"
 BESIDE: Final = "other checkout"
 NUMPY: Final = "numpy-engine"
 SIMULATOR_WORKS: Final = ("W1", "W2", "W3")  # The numpy engine and the other simulators run only these.
-ALL_WORKS: Final = WORKS | OTHER_SIZES
+ALL_WORKS: Final = WORKS | OTHER_SIZES | ARRAY_WORKS
 
 
 class Programs:

@@ -30,6 +30,7 @@ EXPERIMENT: Final = Path(__file__).resolve().with_name("simulation.toml")
 DEFAULT_MTU_BYTES: Final = 1024
 WHOLE_MODEL_MTU_BYTES: Final = 65535
 SHAPES: Final = {"digits": [8, 8, 1], "mnist": [28, 28, 1], "colour": [32, 32, 3]}
+_ARRAY_RULES: Final = EXPERIMENT.parent / "rivals/array_rules.py"
 MERGES: Final[Mapping[str, Options]] = {
     "mean": {},
     "full": {"topology.kind": "full"},
@@ -39,6 +40,8 @@ MERGES: Final[Mapping[str, Options]] = {
     "krum": {"policy.name": "krum"},
     "topk": {"policy.name": "topk"},
     "gist": {"policy.name": "gist", "policy.sends": 4, "policy.threshold": 1, "data.validation": 0.1},
+    "two-vectors": {"policy.name": f"{_ARRAY_RULES}:TwoVectors"},
+    "indices": {"policy.name": f"{_ARRAY_RULES}:LargestChanges"},
 }
 _FED_PROX: Final = f"{EXPERIMENT.parents[1] / 'examples/rules/fed_prox.py'}:FedProx"
 _COLOUR_SAMPLES: Final = 2000
@@ -187,4 +190,16 @@ OTHER_SIZES: Final = {
     ),
     "odd-cnn": Work("a CNN with 12 and 20 filters", _ODD_CNN, 6, 13, 4, 8),
     "odd-topk": Work("784-37-10, top-k of 3 %", [37, 10], 50, 11, 2, 10, merge="topk", more={"policy.ratio": 0.03}),
+}
+
+# These send a class's own arrays.
+ARRAY_WORKS: Final = {
+    "two-vectors": _exchange("a model and a step", "two-vectors"),
+    "indices": _exchange("1 % as indices and values", "indices"),
+    "small-two-vectors": Work(
+        "64-32-10 on digits, a model and a step", [32, 10], 100, 16, 5, 30, "digits", "two-vectors"
+    ),
+    "wide-indices": Work(
+        "2NN, 10 % as indices and values", _2NN, 16, 32, 10, 8, merge="indices", more={"policy.k": 20_000}
+    ),
 }

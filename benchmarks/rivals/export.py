@@ -151,6 +151,8 @@ def _exchange(
         return {"frame_values": len(slices[0].parameters), "arrived": arrived.astype(np.float32)}
     if merge == "topk":
         return {"top": settings.top}
+    if merge == "indices":
+        return {"top": job.experiment.own_values("policy")["k"]}
     if merge == "gist":
         indices = np.arange(2 * settings.sends)
         draws = np.array(

@@ -32,4 +32,6 @@ FORMS: Final[Mapping[str, tuple[str, ...]]] = {
     "full": ("columns 1", "bmm 8", "bmm 25"),
     "fedprox": (*_ONE_NODE, "bmm 8"),
     **dict.fromkeys(("8-bits", "median", "topk", "gist", "krum", "lossy"), _ONE_NODE),
+    **dict.fromkeys(("two-vectors", "indices", "wide-indices"), _ONE_NODE),
+    "small-two-vectors": ("columns 100", "columns 25"),
 }

@@ -136,9 +136,8 @@ class TopK(Mean):
     def finish(self, number: int, result: Any, success: jax.Array | None) -> Weights:
         """Find each node's least score that is sent, and merge."""
         trained, scores = result
-        unsent = self.parameters - int(self.work.exchange["top"])
-        least = np.array([np.partition(row, unsent)[unsent] for row in np.asarray(scores)])
-        merged, self._reference = self._compiled(trained, scores, self._reference, least[:, None])
+        least = least_sent(scores, int(self.work.exchange["top"]))
+        merged, self._reference = self._compiled(trained, scores, self._reference, least)
         return [merged]
 
     def _merge(self, trained: jax.Array, scores: jax.Array, reference: jax.Array, least: jax.Array) -> Weights:
@@ -146,6 +145,42 @@ class TopK(Mean):
         total = sum((jnp.where(is_sent[nodes], trained[nodes], 0) for nodes in self.work.peers), trained)
         count = sum((is_sent[nodes] for nodes in self.work.peers), jnp.ones_like(trained))
         return [total / count, jnp.where(is_sent, trained, reference)]
+
+
+class TwoVectors(Mean):
+    """Add half of the neighbourhood's mean step to its mean model."""
+
+    def traced(self, trained: Weights, start: Weights, inputs: Any) -> Any:
+        """Average the sum of both vectors, which Gossamer's nodes send apart."""
+        return super().traced([new + 0.5 * (new - old) for new, old in zip(trained, start, strict=True)], start, inputs)
+
+
+class LargestChanges(Mean):
+    """Add a share of the neighbours' largest changes. numpy selects far faster than XLA."""
+
+    is_flat = True
+
+    def __init__(self, work: batched.Work) -> None:
+        super().__init__(work)
+        self._compiled = jax.jit(self._merge, donate_argnums=0)
+
+    def traced(self, trained: Weights, start: Weights, inputs: Any) -> Any:
+        """Compute the changes and their sizes."""
+        return trained[0], trained[0] - start[0], jnp.abs(trained[0] - start[0])
+
+    def finish(self, number: int, result: Any, success: jax.Array | None) -> Weights:
+        """Find each node's least size that is sent, and merge."""
+        trained, changes, sizes = result
+        return [self._compiled(trained, changes, least_sent(sizes, int(self.work.exchange["top"])))]
+
+    def _merge(self, trained: jax.Array, changes: jax.Array, least: jax.Array) -> jax.Array:
+        sent = (jnp.where(jnp.abs(changes[nodes]) >= least[nodes], changes[nodes], 0) for nodes in self.work.peers)
+        return trained + sum(sent) / (1 + len(self.work.peers))
+
+
+def least_sent(scores: jax.Array, top: int) -> batched.F32:
+    """Return the least of each node's `top` scores, [nodes, 1]."""
+    return np.array([np.partition(row, -top)[-top] for row in np.asarray(scores)])[:, None]
 
 
 class Gist(Mean):
@@ -202,4 +237,6 @@ MERGES: Mapping[str, type[Mean]] = {
     "8-bits": Quantized,
     "topk": TopK,
     "gist": Gist,
+    "two-vectors": TwoVectors,
+    "indices": LargestChanges,
 }
