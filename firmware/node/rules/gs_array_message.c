@@ -20,7 +20,7 @@ typedef struct {
     uint32_t rank;
     uint32_t size;
     uint32_t lengths[2][2]; /* The least and the greatest of each axis. */
-    uint32_t values[2][2];  /* The least and the greatest whole number, in two words each. */
+    uint8_t values[2][8];   /* The least and the greatest whole number. */
 } array_bound_t;
 
 _Static_assert(sizeof(array_bound_t) == 4 * GS_ARRAY_BOUND_WORDS, "gs_config.c checks the block's length");
@@ -59,12 +59,11 @@ static bool allows_array(const array_limits_t *limits, uint32_t position, const 
 static gs_whole_span_t allowed_values(const array_limits_t *limits, uint32_t position, uint32_t element)
 {
     const array_bound_t *bound = array_bound(limits, position);
-    if (element == GS_ELEMENT_BOOL || !bound) {
-        return element == GS_ELEMENT_BOOL ? (gs_whole_span_t){0, 1} : (gs_whole_span_t){INT64_MIN, INT64_MAX};
+    if (element == GS_ELEMENT_BOOL) {
+        return (gs_whole_span_t){0, 1};
     }
-    gs_whole_span_t span;
-    memcpy(&span, bound->values, sizeof span);
-    return span;
+    return bound ? (gs_whole_span_t){gs_whole_load(bound->values[0]), gs_whole_load(bound->values[1])}
+                 : (gs_whole_span_t){INT64_MIN, INT64_MAX};
 }
 
 /* --- the layout ------------------------------------------------------------------------------------------------- */

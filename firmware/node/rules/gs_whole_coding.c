@@ -23,7 +23,7 @@ static inline void set_whole(void *items, uint32_t type, uint32_t index, uint64_
     if (type == GS_RULES_BOOL) {
         ((bool *)items)[index] = value != 0;
     } else if (type == GS_RULES_I64) {
-        memcpy((uint8_t *)items + sizeof value * index, &value, sizeof value);
+        ((gs_rules_whole_t *)items)[index] = (int64_t)value;
     } else {
         ((uint32_t *)items)[index] = (uint32_t)value;
     }
@@ -63,23 +63,32 @@ static inline void put_whole_bits(whole_writer_t *writer, uint64_t number, uint3
     }
 }
 
-/* Past its end, a stream reads as zeros, and `at` goes on counting. */
+/* Past its end, a stream reads as zeros. */
 typedef struct {
     const uint8_t *bytes;
     size_t len;
-    size_t at;
-    uint64_t held;
-    uint32_t count;
+    uint64_t at; /* in bits */
 } whole_reader_t;
+
+/* Return the next 32 bits, without taking them. */
+static inline uint32_t peek_bits(const whole_reader_t *reader)
+{
+    const uint64_t first = reader->at / 8;
+    uint64_t window = 0;
+    if (first + sizeof window <= reader->len) {
+        window = (uint64_t)gs_whole_load(reader->bytes + first);
+    } else {
+        for (uint32_t i = 0; i < 5 && first + i < reader->len; ++i) {
+            window |= (uint64_t)reader->bytes[first + i] << 8 * i;
+        }
+    }
+    return (uint32_t)(window >> reader->at % 8);
+}
 
 static inline uint64_t take_some_bits(whole_reader_t *reader, uint32_t bits)
 {
-    for (; reader->count < bits; reader->count += 8, ++reader->at) {
-        reader->held |= (uint64_t)(reader->at < reader->len ? reader->bytes[reader->at] : 0) << reader->count;
-    }
-    const uint64_t number = reader->held & (((uint64_t)1 << bits) - 1);
-    reader->held >>= bits;
-    reader->count -= bits;
+    const uint64_t number = peek_bits(reader) & (((uint64_t)1 << bits) - 1);
+    reader->at += bits;
     return number;
 }
 
@@ -87,6 +96,17 @@ static inline uint64_t take_whole_bits(whole_reader_t *reader, uint32_t bits)
 {
     const uint64_t low = take_some_bits(reader, gs_rules_min(bits, 32));
     return bits > 32 ? low | take_some_bits(reader, bits - 32) << 32 : low;
+}
+
+/* Take bits of 1 and the 0 that ends them, and count the former. A nibble's are looked up, which needs no branch. */
+static inline uint64_t take_ones(whole_reader_t *reader)
+{
+    static const uint8_t low_ones[] = {0, 1, 0, 2, 0, 1, 0, 3, 0, 1, 0, 2, 0, 1, 0, 4};
+    const uint64_t first = reader->at;
+    for (uint32_t ones = 4; ones == 4; reader->at += ones) {
+        ones = low_ones[peek_bits(reader) % 16];
+    }
+    return reader->at++ - first;
 }
 
 /* --- numbers ---------------------------------------------------------------------------------------------------- */
@@ -124,7 +144,8 @@ gs_whole_coding_t gs_whole_choose(const void *items, uint32_t type, uint32_t cou
 void gs_whole_encode(const gs_whole_coding_t *coding, const void *items, uint32_t type, uint32_t count, uint8_t *body)
 {
     uint64_t from = (uint64_t)coding->base;
-    memcpy(body, &from, sizeof from);
+    gs_store_u32(body, (uint32_t)from);
+    gs_store_u32(body + 4, (uint32_t)(from >> 32));
     body[sizeof from] = (uint8_t)(coding->bits | (coding->by_gaps ? BY_GAPS : 0));
     whole_writer_t writer = {.next = body + GS_WHOLE_HEADER_BYTES};
     for (uint32_t i = 0; i < count; ++i) {
@@ -143,11 +164,10 @@ void gs_whole_encode(const gs_whole_coding_t *coding, const void *items, uint32_
 
 bool gs_whole_decode(const uint8_t *body, size_t len, uint32_t count, gs_whole_span_t span, void *out, uint32_t type)
 {
-    int64_t base;
     if (len < GS_WHOLE_HEADER_BYTES) {
         return false;
     }
-    memcpy(&base, body, sizeof base);
+    const int64_t base = gs_whole_load(body);
     const bool by_gaps = body[sizeof base] & BY_GAPS;
     const uint32_t bits = body[sizeof base] & ~BY_GAPS;
     if (bits + by_gaps > 64 || (count > 0 && (base < span.low || base > span.high))) {
@@ -157,10 +177,7 @@ bool gs_whole_decode(const uint8_t *body, size_t len, uint32_t count, gs_whole_s
     uint64_t from = (uint64_t)base;
     for (uint32_t i = 0; i < count; ++i) {
         const uint64_t room = (uint64_t)span.high - from;
-        uint64_t ones = 0;
-        while (by_gaps && take_some_bits(&reader, 1)) {
-            ++ones;
-        }
+        const uint64_t ones = by_gaps ? take_ones(&reader) : 0;
         const uint64_t distance = (by_gaps ? ones << bits : 0) | take_whole_bits(&reader, bits);
         if (distance > room || (by_gaps && ones > room >> bits)) {
             return false;
@@ -170,5 +187,5 @@ bool gs_whole_decode(const uint8_t *body, size_t len, uint32_t count, gs_whole_s
         }
         from += by_gaps ? distance : 0;
     }
-    return reader.at == reader.len && reader.held == 0;
+    return (reader.at + 7) / 8 == reader.len && peek_bits(&reader) == 0;
 }

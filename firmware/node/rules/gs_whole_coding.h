@@ -18,6 +18,11 @@ typedef struct {
     uint64_t bytes;
 } gs_whole_coding_t;
 
+static inline int64_t gs_whole_load(const uint8_t *bytes)
+{
+    return (int64_t)((uint64_t)gs_load_u32(bytes + 4) << 32 | gs_load_u32(bytes));
+}
+
 /* Choose the shorter coding for `count` items of a type, GS_RULES_... */
 gs_whole_coding_t gs_whole_choose(const void *items, uint32_t type, uint32_t count);
 
