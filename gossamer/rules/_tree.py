@@ -302,6 +302,7 @@ class Sort(Piece):
     keys: Window | None
     key_stride: Expr
     storage: tuple[str, ...] = ("u32", "u32")  # how the whole numbers of the array and of the keys are stored
+    wanted: tuple[Expr, ...] = ()  # the first, stride and count of the only positions that are read; otherwise all are
 
 
 @dataclass(eq=False, repr=False)

@@ -3,7 +3,7 @@
 
 #include "bench.h"
 
-#define BYTES 4096u
+#define BYTES 65536u
 
 static gs_rules_node_t node;
 static uint32_t kept[BYTES / 4], scratch[BYTES / 4];

@@ -21,9 +21,10 @@ from gossamer.rules._arrays import (
 )
 from gossamer.rules._arrays.flow import needs_statements
 from gossamer.rules._arrays.frame import Frame, Value, as_number
-from gossamer.rules._arrays.numbers import count_of
+from gossamer.rules._arrays.numbers import ONE, count_of
+from gossamer.rules._arrays.values import View
 from gossamer.rules._arrays.variables import joined
-from gossamer.rules._operations import BUILT, ELEMENTWISE, REDUCTIONS, Operation, is_array
+from gossamer.rules._operations import BUILT, ELEMENTWISE, REDUCTIONS, Operation, form_of, is_array, is_operation
 from gossamer.rules._tree import Expr
 
 
@@ -121,8 +122,25 @@ def _choice(frame: Frame, operation: Operation) -> Value:
 
 
 def _element_or_part(frame: Frame, operation: Operation) -> Value:
-    found = subscripts.part(frame, operation)
+    """Lower a subscript. A vector that is sorted for it, as in `np.argsort(x)[:k]`, is sorted only in that part."""
+    whole = _subscripted(operation)
+    is_sorted = is_operation(whole, "sort", "argsort") and form_of(whole).rank == 1 and operation.form.rank < 2
+    if not is_sorted or id(whole) in frame.postponed or frame.effects.changes(operation):
+        found = subscripts.part(frame, operation)
+    else:
+        frame.postponed[id(whole)] = []
+        found = subscripts.part(frame, operation)
+        for sort in frame.postponed.pop(id(whole)):
+            assert isinstance(found, View)
+            wanted = (found.offset, *found.strides, *found.shape) if found.shape else (found.offset, ONE, ONE)
+            frame.code.emit(replace(sort, wanted=wanted))
     return found if found.shape else found.get(())
+
+
+def _subscripted(value: Expr) -> Expr:
+    while isinstance(value, Operation) and value.name == "index":
+        value = value.operands[0]
+    return value
 
 
 def _store(frame: Frame, operation: Operation) -> Value:

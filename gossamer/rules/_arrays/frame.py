@@ -36,6 +36,7 @@ class Frame:
         self.held: list[str] = []  # the temporaries that the statement still needs
         self.called: set[int] = set()  # the calls that the statement has made, by `id`
         self.counts: dict[int, Expr] = {}  # the number of items in each list that has been lowered, by its `id`
+        self.postponed: dict[int, list[tree.Sort]] = {}  # by an operation's `id`: sorts that wait for their subscripts
         self._written = method
         self._arguments = [name for name, _ in method.arguments]
         self._file, self._memory = file, memory

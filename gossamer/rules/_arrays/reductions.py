@@ -190,5 +190,9 @@ def sort(frame: Frame, operation: Operation) -> Value:
     with code.each(others) as index:
         line = found.window(found.address(index), found.shape[axis])
         of_keys = (keys.window(keys.address(index), line.length), keys.strides[axis]) if keys else (None, ZERO)
-        code.emit(tree.Sort(line, found.strides[axis], *of_keys, at=code.statement))
+        statement = tree.Sort(line, found.strides[axis], *of_keys, at=code.statement)
+        if id(operation) in frame.postponed and (found.offset, found.strides) == (ZERO, (ONE,)):
+            frame.postponed[id(operation)].append(statement)
+        else:
+            code.emit(statement)
     return replace(found, borrows=frozenset())

@@ -175,7 +175,8 @@ class Function:
             given = ", ".join([*lines, self._value(piece.array.length), "true" if keys else "false"])
             self._put(depth, f"gs_rules_sort_whole({given});")
             return
-        self._put(depth, f"gs_rules_{'argsort' if keys else 'sort'}({arguments}, {has_floats});")
+        wanted = f"gs_rules_positions({', '.join(map(self._value, piece.wanted))})" if piece.wanted else "GS_RULES_ALL"
+        self._put(depth, f"gs_rules_{'argsort' if keys else 'sort'}({arguments}, {has_floats}, {wanted});")
 
     def _line(self, array: Expr, stride: Expr, kind: str) -> str:
         members = f"(void *)(uintptr_t){self._value(array)}, {self._value(stride)}, GS_RULES_{kind.upper()}"
