@@ -12,4 +12,6 @@ def checked_as(pattern: str) -> WithJsonSchema:
     return WithJsonSchema({"type": "string", "pattern": f"^({pattern})$"})
 
 
-IN_FILE: Final = checked_as(r".+\.py:[A-Za-z_]\w*")  # FILE.py:NAME
+_IN_FILE: Final = r".+\.py:[A-Za-z_]\w*"  # FILE.py:NAME
+IN_FILE: Final = checked_as(_IN_FILE)
+NAMED_OR_IN_FILE: Final = checked_as(rf"[a-z_]+|{_IN_FILE}")
