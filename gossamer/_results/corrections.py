@@ -63,10 +63,9 @@ def _uses_file(run: Computed, *stems: str) -> bool:
 
 
 def _has_rewritten_method(run: Computed) -> bool:
-    if _uses_file(run, "d2", "dfedavgm", "dfedsam", "quasi_global", "steady", "tinygist"):
+    if _uses_file(run, "d2", "dfedavgm", "dfedsam", "quasi_global", "relay_sum", "steady", "tinygist"):
         return _has_virtual_time(run) or drains(run.experiment)  # Only their modelled time has changed.
-    others = "beer", "byzantine", "dispfl", "dp_gaussian", "gradient_tracking", "jwins", "pens", "relay_sum"
-    return _uses_file(run, *others)
+    return _uses_file(run, "beer", "byzantine", "dispfl", "dp_gaussian", "gradient_tracking", "jwins", "pens")
 
 
 def _may_lose_single_frames(run: Computed) -> bool:

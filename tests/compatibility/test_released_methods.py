@@ -56,7 +56,8 @@ RELEASED = {
 }
 UNCHANGED = ("fedprox", "fedbn", "fedper", "divshare", "dfa", "sdfa")
 # These were rewritten since, but give the same bits in lockstep. The results of shipped studies rely on that.
-SAME_BITS = ("push_sum", "d2", "quasi_global", "dfedavgm", "dfedsam", "tinygist_dfa", "tinygist_sdfa", "steady")
+SAME_BITS = ("push_sum", "d2", "quasi_global", "relay_sum", "dfedavgm", "dfedsam", "tinygist_dfa", "tinygist_sdfa")
+SAME_BITS += ("steady",)
 V0_31_0 = "ed67bed2"
 LAYERS = [{"kind": "dense", "width": 6}, {"kind": "batch_norm"}, {"kind": "dense", "width": 3}]
 SPECIAL = {
@@ -167,8 +168,7 @@ def test_a_stored_run_resumes_and_repeats(name, where, stored):
     assert '"resumed"' in Path(f"half-{name}/events.jsonl").read_text()
     assert main(["run", f"whole-{name}/experiment.toml", *equal, "--out", "again"]) == 0
     assert read_run(Path(f"half-{name}")).experiment.identity() == read_run(Path("again")).experiment.identity()
-    notes = [text for text in read_run(Path(f"whole-{name}")).warnings if "written otherwise" in text]
-    assert ["may differ" in text for text in notes] == ([True] if name == "relay_sum" else [])
+    assert not any("written otherwise" in text for text in read_run(Path(f"whole-{name}")).warnings)
 
 
 @pytest.mark.long
@@ -180,6 +180,8 @@ def test_a_run_of_0_31_resumes_although_its_method_has_other_messages_or_fewer_o
     run_released(V0_31_0, f"from gossamer.cli import main\nassert not any(map(main, {[*begun, *whole]}))")
     for name, words in commands.items():
         assert main([*words, f"--out={name}", "--resume", "--equal-to", f"whole-{name}"]) == 0
+        (note,) = (text for text in read_run(Path(f"whole-{name}")).warnings if "written otherwise" in text)
+        assert "may differ" in note
 
 
 @pytest.mark.long

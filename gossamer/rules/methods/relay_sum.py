@@ -16,7 +16,9 @@ class RelaySum(Rules):
     counts = kept(f32, 0.0, "peers")
 
     def share(self):
-        total, count = self.w + sum(self.sums), 1 + sum(self.counts)
+        total, count = self.w.copy(), 1 + sum(self.counts)
+        for relayed in self.sums:
+            total += relayed
         for place in range(self.peers):
             others = count - self.counts[place]
             self.pack(others, (total - self.sums[place]) / others)
@@ -28,4 +30,6 @@ class RelaySum(Rules):
         for m in range(self.messages):
             self.counts[self.sender(m)] = self.field(m)
             self.sums[self.sender(m)] = self.field(m) * self.message(m)
-        self.w = (self.w + sum(self.sums)) / (1 + sum(self.counts))
+        for relayed in self.sums:
+            self.w += relayed
+        self.w /= 1 + sum(self.counts)
