@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from gossamer.errors import ExperimentError, GossamerError
     from gossamer.experiment import Experiment
     from gossamer.record import Run
+    from gossamer.rules._attack_view import AttackView
     from gossamer.runs._judging.verdict import Check, Verdict
     from gossamer.runs._metrics.view import Evaluation
     from gossamer.timing import Cost
@@ -38,6 +39,7 @@ __all__ = [
     "Comparison",
     "Comparisons",
     "Cost",
+    "AttackView",
     "Evaluation",
     "Experiment",
     "ExperimentError",
@@ -72,6 +74,7 @@ _HOMES: Final = {
     "Comparison": "gossamer._results.comparison",
     "Comparisons": "gossamer._api._compare",
     "Cost": "gossamer.timing",
+    "AttackView": "gossamer.rules._attack_view",
     "Evaluation": "gossamer.runs._metrics.view",
     "Experiment": "gossamer.experiment",
     "ExperimentError": "gossamer.errors",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Self
@@ -13,7 +13,7 @@ import numpy as np
 from gossamer.spec.array_message import Array, Encoded
 from gossamer.spec.constants import SERVER
 from gossamer.spec.nn import F32, I64, Bool
-from gossamer.spec.plan import Plan
+from gossamer.spec.plan import Peers, Plan
 
 type Arrays = Any  # A message: one array, or a tuple of them.
 
@@ -50,12 +50,12 @@ class Traffic:
 class Observed:
     """What the liars know of the traffic. Each message is decoded only if an attack looks at it, and only once."""
 
-    def __init__(self, traffic: Traffic, plan: Plan, liars: Bool) -> None:
+    def __init__(self, traffic: Traffic, plan: Plan, liars: Set[int]) -> None:
         self.traffic = traffic
         self.plan = plan
-        self.liars: list[int] = np.flatnonzero(liars).tolist()
+        self.liars = liars
         self.shared: dict[Any, Any] = {}
-        self._lies: list[bool] = liars.tolist()
+        self._payloads: list[int] = traffic.payload.tolist()
         self._contents: dict[int, Content] = {}
         self._stacks: dict[bool, tuple[tuple[int, ...], Arrays]] = {}
         self.by_receiver: defaultdict[int, dict[int, list[int]]] = defaultdict(dict)  # The rows from each sender.
@@ -65,22 +65,22 @@ class Observed:
             rows.append(row)
             self.to_first_receiver.setdefault(src, rows)
 
-    def lies(self, node: int) -> bool:
-        """Tell whether a node is a liar. The server is none."""
-        return node != SERVER and self._lies[node]
+    @cached_property
+    def peers(self) -> Peers:
+        """The peers of each node."""
+        return self.plan.peers(self.traffic.round)
 
     def content(self, row: int) -> Content:
         """Return a message."""
-        number = int(self.traffic.payload[row])
+        number = self._payloads[row]
         if number not in self._contents:
             self._contents[number] = self.traffic.read(row)
         return self._contents[number]
 
-    def stacked(self, rows: list[int], like: Arrays, *, is_of_all: bool) -> Arrays:
-        """Return messages along a first axis, read-only. The last stack of all nodes and that of a victim are kept."""
-        key = tuple(self.traffic.payload[rows].tolist())
-        if not rows or self._stacks.get(is_of_all, (None,))[0] != key:
-            messages = [self.content(row).arrays for row in rows]
+    def stacked(self, messages: list[Arrays], like: Arrays, *, is_of_all: bool) -> Arrays:
+        """Return decoded messages along a first axis. The last stack of all nodes and that of a victim are kept."""
+        key = tuple(map(id, messages))
+        if not messages or self._stacks.get(is_of_all, (None,))[0] != key:
             if isinstance(like, tuple):
                 stack = tuple(_stacked([one[at] for one in messages], own) for at, own in enumerate(like))
             else:
@@ -125,7 +125,7 @@ class AttackView:
     field: float
     """The message's weight field. Assign to it to forge that, too."""
     shared: dict[Any, Any]
-    """A dictionary for results that several calls need. It is empty at the start of each round."""
+    """A dictionary for results that several calls need. It starts empty in each round, and again for answers."""
 
     def __init__(self, observed: Observed, liar: int, victim: int, position: int) -> None:
         self._observed = observed
@@ -160,35 +160,35 @@ class AttackView:
     @cached_property
     def heard_from(self) -> list[int]:
         """The honest nodes that send to the victim in this round, in ascending order."""
-        return [node for node in self._senders if not self._observed.lies(node)]
+        return [node for node in self._senders if node not in self._observed.liars]
 
     @cached_property
     def heard_liars(self) -> list[int]:
         """The liars that do, including this one."""
-        return [node for node in self._senders if self._observed.lies(node)]
+        return [node for node in self._senders if node in self._observed.liars]
 
     @cached_property
     def heard(self) -> Arrays:
-        """The messages of `heard_from`, before any loss: [h, P], read-only. Of several arrays, it is a tuple with each
-        one stacked, or listed if its shapes differ."""  # noqa: D205, D209
-        rows = [self._at_position(self._senders[node]) for node in self.heard_from]
-        return self._observed.stacked(rows, self._true.arrays, is_of_all=False)
+        """The messages of `heard_from` before any loss, [h, P], read-only.
+
+        For messages of several arrays, it is a tuple with each array stacked, or listed if its shapes differ.
+        """
+        return self._observed.stacked(self._messages(is_of_all=False), self._true.arrays, is_of_all=False)
 
     @cached_property
     def honest_nodes(self) -> list[int]:
         """All honest nodes that send in this round, in ascending order."""
-        return [node for node in self._observed.to_first_receiver if not self._observed.lies(node)]
+        return [node for node in self._observed.to_first_receiver if node not in self._observed.liars]
 
     @cached_property
     def honest(self) -> Arrays:
         """What each of them sends to its first receiver, in the form of `heard`."""
-        rows = [self._at_position(self._observed.to_first_receiver[node]) for node in self.honest_nodes]
-        return self._observed.stacked(rows, self._true.arrays, is_of_all=True)
+        return self._observed.stacked(self._messages(is_of_all=True), self._true.arrays, is_of_all=True)
 
     @property
     def liars(self) -> list[int]:
         """All liars, in ascending order."""
-        return list(self._observed.liars)
+        return sorted(self._observed.liars)
 
     @property
     def seed(self) -> int:
@@ -206,8 +206,14 @@ class AttackView:
 
     def peers(self, node: int) -> list[int]:
         """Return the nodes to which a node may send in this round."""
-        peers: list[int] = self._observed.plan.peers(self.round)[self._checked(node)].tolist()
+        peers: list[int] = self._observed.peers[self._checked(node)].tolist()
         return peers
+
+    def _messages(self, *, is_of_all: bool) -> list[Arrays]:
+        """List the messages of `honest` or of `heard` without copying them."""
+        observed = self._observed
+        nodes, rows = (self.honest_nodes, observed.to_first_receiver) if is_of_all else (self.heard_from, self._senders)
+        return [observed.content(self._at_position(rows[node])).arrays for node in nodes]
 
     def _checked(self, node: int) -> int:
         if not 0 <= node < self._observed.plan.nodes:

@@ -12,16 +12,16 @@ The victim takes the place of the server in the first two papers, so its honest 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from statistics import NormalDist
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 
 from gossamer.rules._attack_view import Arrays, AttackView, each_array
 from gossamer.spec.nn import F32
 
-__all__ = ["AttackView", "alie", "gaussian", "ipm", "isolation", "sign_flipping"]
+__all__ = ["alie", "gaussian", "ipm", "isolation", "sign_flipping"]
 
 
 def alie(view: AttackView, z: float | None = None) -> Arrays:
@@ -31,20 +31,27 @@ def alie(view: AttackView, z: float | None = None) -> Arrays:
         senders = liars + len(view.heard_from)
         supporters = max((senders + 1) // 2 - liars, 1)  # The honest senders that the liars need for a majority.
         z = NormalDist().inv_cdf(1 - supporters / senders) if senders > 1 else 0.0
-    return _forged(view, (alie, z), lambda x, _: x.mean(axis=0) + z * x.std(axis=0, ddof=1), fewest=2)
+
+    def shifted(honest: list[F32], _: F32 | None) -> F32:
+        mean = _mean(honest)
+        buffer = np.empty_like(mean)
+        squares = _sum(np.square(np.subtract(x, mean, out=buffer), out=buffer) for x in honest)
+        forged: F32 = mean + z / (len(honest) - 1) ** 0.5 * np.sqrt(squares, out=buffer)
+        return forged
+
+    return _forged(view, (alie, z), shifted, fewest=2)
 
 
 def ipm(view: AttackView, epsilon: float = 0.1) -> Arrays:
     """Send the honest mean times `-epsilon`."""
-    return _forged(view, (ipm, epsilon), lambda x, _: -epsilon * x.mean(axis=0), fewest=1)
+    return _forged(view, (ipm, epsilon), lambda honest, _: -epsilon * _mean(honest), fewest=1)
 
 
 def sign_flipping(view: AttackView, scale: float = 1.0) -> Arrays:
     """Send the mean of the honest messages and the victim's own, times `-scale`."""
 
-    def flipped(x: F32, own: F32 | None) -> F32:
-        mean: F32 = x.mean(axis=0) if own is None else (x.sum(axis=0) + own) / (len(x) + 1)
-        return -scale * mean
+    def flipped(honest: list[F32], own: F32 | None) -> F32:
+        return -scale * _mean(honest if own is None else [*honest, own])
 
     return _forged(view, (sign_flipping, scale), flipped, fewest=int(view.own is None))
 
@@ -52,15 +59,14 @@ def sign_flipping(view: AttackView, scale: float = 1.0) -> Arrays:
 def isolation(view: AttackView, metropolis: bool = True) -> Arrays:
     """Cancel the honest messages, so that the victim's mean is its own model. Its weights are Metropolis' or equal."""
 
-    def weights(senders: list[int]) -> F32:
-        degrees = [len(view.peers(node)) if metropolis else 0 for node in (view.victim, *senders)]
-        return 1 / (1 + np.maximum(degrees[0], degrees[1:], dtype=np.float32))
+    def weight(sender: int) -> float:
+        return 1 / (1 + max(len(view.peers(view.victim)), len(view.peers(sender)))) if metropolis else 1.0
 
-    def cancelling(x: F32, own: F32 | None) -> F32 | None:
-        if own is None:
-            return None
-        pulls = (weights(view.heard_from) * (x - own).T).T
-        return own - pulls.sum(axis=0) / weights(view.heard_liars).sum()
+    def cancelling(honest: list[F32], own: F32 | None) -> F32 | None:
+        if own is None or not honest:
+            return own
+        pull = _sum(weight(sender) * (x - own) for sender, x in zip(view.heard_from, honest, strict=True))
+        return own - pull / sum(map(weight, view.heard_liars))
 
     return _forged(view, (isolation, metropolis), cancelling, fewest=0)
 
@@ -68,35 +74,45 @@ def isolation(view: AttackView, metropolis: bool = True) -> Arrays:
 def gaussian(view: AttackView, sigma: float = 30.0) -> Arrays:
     """Send the honest mean plus normal noise of standard deviation `sigma`, drawn anew for each liar."""
 
-    def noisy(x: F32, _: F32 | None) -> F32:
-        mean: F32 = x.mean(axis=0)
-        return mean + sigma * view.rng.standard_normal(mean.shape, np.float32)
+    def noisy(honest: list[F32], _: F32 | None) -> F32:
+        return _mean(honest) + sigma * view.rng.standard_normal(honest[0].shape, np.float32)
 
     return _forged(view, (gaussian, view.liar, sigma), noisy, fewest=1)
 
 
-def _forged(view: AttackView, key: object, forge: Callable[[F32, F32 | None], F32 | None], fewest: int) -> Arrays:
+def _forged(view: AttackView, key: object, forge: Callable[[list[F32], F32 | None], F32 | None], fewest: int) -> Arrays:
     """Return the liar's message, with `forge(honest, own)` for each array of floats whose shape all senders share.
 
     If the victim hears fewer than `fewest` honest nodes, all honest nodes count. Liars with the same `key` send the
     same values, which are computed once.
     """
     true = each_array(view.message)
-    key = key, view.victim, view.position, *((np.shape(one), one.dtype) for one in true)
+    key = key, view.victim, view.position, *(one.shape for one in true)
     if key not in view.shared:
-        honest = each_array(view.heard if len(view.heard_from) >= fewest else view.honest)
-        own = (None,) * len(true) if view.own is None else each_array(view.own)
-        view.shared[key] = [
-            forge(x, mine) if _are_alike(one, x, mine) and len(x) >= fewest else None
-            for one, x, mine in zip(true, honest, own, strict=True)
-        ]
+        messages = list(map(each_array, view._messages(is_of_all=len(view.heard_from) < fewest)))
+        found: list[F32 | None] = [None] * len(true)
+        for at, array in enumerate(true):
+            honest = [message[at] for message in messages]
+            own = None if view.own is None else each_array(view.own)[at]
+            is_alike = all(one is None or one.shape == array.shape for one in (*honest, own))
+            if array.dtype.kind == "f" and array.ndim and is_alike and len(honest) >= fewest:
+                found[at] = forge(honest, own)
+        view.shared[key] = found
     arrays = tuple(one if false is None else false for one, false in zip(true, view.shared[key], strict=True))
     return arrays if isinstance(view.message, tuple) else arrays[0]
 
 
-def _are_alike(true: Any, honest: Any, own: Any) -> bool:
-    is_stacked = isinstance(honest, np.ndarray) and honest.shape[1:] == true.shape
-    return is_stacked and true.dtype.kind == "f" and true.ndim > 0 and (own is None or own.shape == true.shape)
+def _sum(arrays: Iterable[F32]) -> F32:
+    """Add arrays one by one. A stack of large models would not stay in the cache."""
+    others = iter(arrays)
+    total = next(others).copy()
+    for array in others:
+        total += array
+    return total
+
+
+def _mean(arrays: list[F32]) -> F32:
+    return _sum(arrays) / len(arrays)
 
 
 SHIPPED: Final[dict[str, Callable[..., Arrays]]] = {

@@ -67,6 +67,12 @@ def test_defences_follow_their_definitions(
             assert_close(found[node], aggregate(sent[node], np.delete(sent, node, axis=0)))
 
 
+@pytest.mark.parametrize("name", ["clipped_gossip", "krum"])
+def test_a_defence_needs_room_for_two_models_and_little_more(name: str, tmp_path: Path) -> None:
+    plan = experiment(tmp_path, name, model={"layers": [3, 1000, 3]}, **SEVEN).own_plan("policy")
+    assert plan.kept + plan.scratch < 2 * 4 * 7003 + 1000
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["clipped_gossip", "krum"])
 def test_a_defence_bounds_what_liars_can_do(name: str, tmp_path: Path) -> None:

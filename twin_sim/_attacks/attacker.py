@@ -30,7 +30,7 @@ class Attacker:
         self._function = partial(load_attack(experiment.faults), **deepcopy(experiment.faults.attack_options or {}))
         self._plan = job.plan
         self._settings = Settings.from_words(job.config)
-        self._liars = experiment.liar_mask
+        self._liars = frozenset(np.flatnonzero(experiment.liar_mask).tolist())
         program = experiment.policy.program
         self._sends_weights = experiment.policy.kind is not PolicyKind.CHOCO and not (
             program and "own values" in program.uses
@@ -43,26 +43,26 @@ class Attacker:
     def forge(self, traffic: Traffic) -> dict[int, Content | None]:
         """Return what is sent instead of some messages, by their rows; None stands for nothing. Raises RunError."""
         observed = Observed(traffic, self._plan, self._liars)
-        return {
-            row: self._call(AttackView(observed, liar, victim, position), observed.content(row))
-            for victim, senders in sorted(observed.by_receiver.items())
-            for liar, rows in senders.items()
-            if observed.lies(liar) and not observed.lies(victim)
-            for position, row in enumerate(rows)
-        }
+        with np.errstate(all="ignore"):  # Under attack, weights may overflow.
+            return {
+                row: self._call(AttackView(observed, liar, victim, position), observed.content(row))
+                for victim, senders in sorted(observed.by_receiver.items())
+                for liar, rows in senders.items()
+                if liar in observed.liars and victim not in observed.liars
+                for position, row in enumerate(rows)
+            }
 
     def _call(self, view: AttackView, true: Content) -> Content | None:
-        with np.errstate(all="ignore"):  # Under attack, weights may overflow.
-            try:
-                result = self._function(view)
-            except MemoryError:
-                raise
-            except (Exception, SystemExit) as error:
-                raise self._failure(view, f"failed with {in_words(error)}", error) from error
-            try:
-                return None if result is None else self._checked(result, view.field, true)
-            except ValueError as error:
-                raise self._failure(view, str(error)) from None
+        try:
+            result = self._function(view)
+        except MemoryError:
+            raise
+        except (Exception, SystemExit) as error:
+            raise self._failure(view, f"failed with {in_words(error)}", error) from error
+        try:
+            return None if result is None else self._checked(result, view.field, true)
+        except ValueError as error:
+            raise self._failure(view, str(error)) from None
 
     def _failure(self, view: AttackView, what: str, error: BaseException | None = None) -> RunError:
         file, line = definition(self._function)
@@ -71,7 +71,7 @@ class Attacker:
 
     def _checked(self, result: Any, given_field: Any, true: Content) -> Content:
         """Return a copy of a result in the types of the true message. Raises ValueError."""
-        field = _floats(_numbers(given_field, "set the field to"))
+        field = _numbers(given_field, "set the field to").astype(np.float32)
         if field.shape:
             raise ValueError(f"set the field to an array of shape {list(field.shape)}, not a number")
         if true.covered is not None:
@@ -85,7 +85,7 @@ class Attacker:
             raise ValueError(f"did not return a tuple of {len(like)} arrays, as the message is")
         given = result if len(like) > 1 else (result,)
         arrays = [_array_like(*one) for one in zip(given, like, range(len(like)), strict=True)]
-        encoded = encode(field[()], arrays, self._settings.bits)
+        encoded = encode(np.float32(field), arrays, self._settings.bits)
         assert self._settings.rules is not None and self._settings.rules.arrays is not None
         if not self._settings.rules.arrays.allows(arrays, len(encoded.payload)):
             shapes = ", ".join(str(list(array.shape)) for array in arrays)
@@ -108,8 +108,9 @@ def _array_like(given: Any, true: Array, position: int) -> Array:
 
 
 def _floats(array: Array) -> F32:
+    """Return a copy with infinity for NaN. Receivers reject both, but quantization defines only the former."""
     values = array.astype(np.float32, order="C")
-    values[np.isnan(values)] = np.inf  # Receivers reject both, but quantization defines only this one.
+    np.copyto(values, np.inf, where=np.isnan(values))
     return values
 
 

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossamer.job import Job
 from gossamer.rules._attack_view import Content, Traffic
@@ -42,7 +43,7 @@ class NativeAttack:
             return Content(field, values, covered)
 
         found = attacker.forge(Traffic(number, src, dst, payload, read, nodes.w_of, gaps))
-        forged = {int(rows[row]): content for row, content in found.items()}
+        forged = dict(zip(rows[list(found)].tolist(), found.values(), strict=True))
         for liar in np.unique(listed["src"][list(forged)]).tolist():
             self._send_anew(liar, listed, forged)
 
@@ -51,6 +52,7 @@ class NativeAttack:
         rows = np.flatnonzero(listed["src"] == liar).tolist()
         places = listed["payload"][rows].tolist()
         payloads = {place: nodes.payload(row) for place, row in dict(zip(places, rows, strict=True)).items()}
+        units: dict[int, NDArray[np.uint32]] = {}
         nodes.take_back(liar)
         for row, place, dst in zip(rows, places, listed["dst"][rows].tolist(), strict=True):
             if row not in forged:
@@ -61,10 +63,12 @@ class NativeAttack:
                 nodes.send_payload(liar, MessageType.SEGMENT, dst, content.encoded.payload)
             else:
                 assert content.covered is not None
+                if place not in units:
+                    units[place] = self._units_in(content.covered)
                 part = int.from_bytes(payloads[place][2:4], "little")
-                nodes.send_values(liar, dst, part, content.field, content.arrays, self._units_in(content.covered))
+                nodes.send_values(liar, dst, part, content.field, content.arrays, units[place])
 
-    def _units_in(self, covered: Bool) -> np.ndarray:
+    def _units_in(self, covered: Bool) -> NDArray[np.uint32]:
         if self._units.kind is Unit.PARAMETER:
             return np.flatnonzero(covered).astype(np.uint32)
         return np.unique(self._units.of[covered]).astype(np.uint32)

@@ -60,26 +60,24 @@ class Krum(_Defence):
     assumes = ("honest majority", "selection", "few liars")
     keep = option(u32, 1, low=1)  # how many of the best models are averaged (Multi-Krum)
     y = scratch(f32, "parameters")
+    distances, scores = scratch(f32, "peers + 1"), scratch(f32, "peers + 1")
 
     def merge(self):
         models = np.concatenate([[OWN], self.newest()])
         n, f = len(models), self.suspects
         if n <= 2 * f:  # liars could outvote the rest, so the node keeps its own model
             return
-        distances = np.zeros((n, n))
+        nearest = max(n - f - 2, f, 1)  # more than a liar's accomplices
         for i in range(n):
             self.load(models[i], self.x)
-            for j in range(i):
+            for j in range(n):
                 self.load(models[j], self.y)
-                distances[i, j] = distances[j, i] = np.sum((self.x - self.y) ** 2)
-        nearest = max(n - f - 2, f, 1)  # more than a liar's accomplices
-        scores = np.sort(distances, axis=1)[:, 1 : 1 + nearest].sum(axis=1)
-        best = models[np.argsort(scores)[: min(self.keep, n - f)]]
-        self.y[:] = 0
-        for m in best:
+                self.distances[j] = np.sum((self.x - self.y) ** 2)
+            self.scores[i] = np.sort(self.distances[:n])[1 : 1 + nearest].sum()
+        best = models[np.argsort(self.scores[:n])[: min(self.keep, n - f)]]
+        for k, m in enumerate(np.sort(best)):  # a running mean, which reads the node's own model first
             self.load(m, self.x)
-            self.y += self.x
-        self.w = self.y / len(best)
+            self.w = (k * self.w + self.x) / (k + 1)
 
     def load(self, m, out: Array[f32]):
         if m == OWN:
