@@ -29,7 +29,7 @@ def after_run(request: RunRequest, run: Run) -> str:
     where = _NEXT_PLACE.get(request.on)
     is_supported = IS_LINUX if where == "emu" else not IS_WINDOWS
     is_portable = run.experiment.experiment.pace == "lockstep" and not run.experiment.virtual_only
-    if where and is_supported and is_portable:
+    if where and is_supported and is_portable and not run.experiment.faults.has_attack:
         return quoted("gossamer", "run", request.experiment, "--on", where, *_set_options(request.overrides))
     if not (run.folder / WEIGHTS).is_file():
         return quoted("gossamer", "logs", run.folder)

@@ -51,7 +51,7 @@ def complete_attack(faults: FaultsSection, folder: Path, may_run: bool) -> tuple
         if wrong or faults.attack_code is None:
             return faults, wrong
     elif faults.attack not in SHIPPED:
-        close = get_close_matches(faults.attack.lower(), SHIPPED, 1, 0.5)
+        close = get_close_matches(str(faults.attack).lower(), SHIPPED, 1, 0.5)
         fix = f"choose {', '.join(SHIPPED)} or none, or write FILE.py:FUNCTION"
         return faults, [
             (_KEY, f"is {faults.attack!r}", f"did you mean {close[0]!r}? Otherwise {fix}" if close else fix)
@@ -66,8 +66,8 @@ def complete_attack(faults: FaultsSection, folder: Path, may_run: bool) -> tuple
 def _with_file(faults: FaultsSection, folder: Path, may_run: bool) -> tuple[FaultsSection, list[Finding]]:
     from gossamer.rules import RulesError
     from gossamer.rules._drafts.program import allow_imports, draft_hash, present_code
+    from gossamer.rules._reading.file import read_text
     from gossamer.rules._reading.without_running import is_trusted
-    from gossamer.rules.program import read_text
 
     assert faults.attack is not None
     file, name = split(faults.attack)

@@ -22,7 +22,10 @@ def rules_text(job: Job, *, without_drafts: bool = False) -> str | None:
     """Return an experiment's rules as C; None where it has none of its own.
 
     Raises: RunError if a file changed since, and RulesError for a class that is not translated and not left out.
+    Only the simulator leaves out drafts, so without that option, an attack is refused too.
     """
+    if not without_drafts:
+        job.experiment.faults.refuse_attack()
     if "rules_hash" not in job.config:
         return None
     from gossamer.rules import c_source, rules_hash

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gossamer._system import IS_WINDOWS
-from gossamer.errors import RunError, need_linux
+from gossamer.errors import need_linux
 from gossamer.experiment import Experiment, drains
 from gossamer.experiment._model import has_virtual_time
 from gossamer.job import Job
@@ -105,9 +105,7 @@ def check_place(where: str, experiment: Experiment) -> None:
     from gossamer.link.free import check_real_time
 
     check_translated(experiment)
-    if experiment.faults.has_attack:
-        what = "runs as Python on the honest messages of a round, which only the simulator can hand to it"
-        raise RunError(what, "faults.attack", f"use --on sim, or faults.lie with --on {where}")
+    experiment.faults.refuse_attack()
     if where == "emu" or IS_WINDOWS:  # which cannot wait for a port, or hand a socket to a node
         need_linux(f"--on {where}", instead="use --on sim, which gives the same weights")
     if where == "emu" and experiment.has_virtual_clock:

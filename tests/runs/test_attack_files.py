@@ -1,6 +1,8 @@
 """An attack as users give it: options, files and functions, run folders, studies, errors, and the honest figures."""
 
 import json
+import tarfile
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -8,6 +10,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer import twin_sim
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import dump, load_experiment
@@ -99,9 +102,11 @@ def test_what_cannot_be_attacked_and_the_former_attackers(options, words):
     assert mentions(str(error.value), *words)
 
 
-@pytest.mark.parametrize("place", ["host", "emu", "hil"])
-def test_only_the_simulator_attacks(place, capsys):
-    assert main(["run", written(attack="alie"), "--on", place, "--out", "run"]) != 0
+@pytest.mark.parametrize(
+    "command", ["run {} --on host", "run {} --on emu", "run {} --on hil", "codegen {}", "emu manifest {} compose"]
+)
+def test_only_the_simulator_attacks(command, capsys):
+    assert main([*command.format(written(attack="alie")).split(), "--out", "run"]) != 0
     assert mentions(capsys.readouterr().err, "faults.attack", "--on sim") and not Path("run").exists()
 
 
@@ -121,8 +126,14 @@ def test_an_image_lists_its_liars_in_order(tmp_path):
     assert parse_image(job.image).config == job.config and b"GLIA\x10\0\0\0\0\0\0\0\x03\0\0\0" in job.image
     assert b"GLIA" not in prepare(BASE | {"faults": {"liars": 2}}, tmp_path).image
     for wrong in {"liar_0": 3}, {"liar_1": 5}:
+        image = build_image(job.config | wrong, job.test_x, job.test_y)
         with pytest.raises(MalformedError, match="LIARS"):
-            parse_image(build_image(job.config | wrong, job.test_x, job.test_y))
+            parse_image(image)
+        with (
+            pytest.raises(RunError),
+            twin_sim.open_place(replace(job, image=image), "sim", "native", tmp_path) as place,
+        ):
+            place.start(0)
 
 
 @pytest.mark.parametrize(
@@ -224,6 +235,7 @@ def test_the_figures_count_only_honest_nodes(capsys):
     assert np.nanmean(done.final_accuracy) == honest and done.at(done.cost.seconds).score == pytest.approx(honest)
     shown = f"{honest:.4f}"
     assert shown in said.err.split("4 of 4 rounds")[1].splitlines()[0] and f"accuracy {shown}" in said.out
+    assert "the liars are 0, 3" in said.out and "--on host" not in said.out
     assert f"macro_f1 {done.extra['macro_f1'][-1, HONEST].mean():.4g}" in said.out
     assert f"{100 * honest:.1f} %" in Path("run/report.html").read_text("utf-8")
     assert main(["run", file, "--out", "json", "--json", "--min-accuracy", str(honest - 1e-6), *more]) == 0
@@ -239,3 +251,21 @@ def test_the_figures_count_only_honest_nodes(capsys):
 def test_if_all_nodes_lie_all_count():
     done = run(BASE | {"faults": {"liars": 5}})
     assert done.honest.all() and not np.isnan(done.final_accuracy).any()
+
+
+def test_early_stopping_counts_only_honest_nodes():
+    whole = run(written(attack="sign_flipping"), "whole")
+    every = whole.columns["test_correct"] / whole.columns["test_count"]
+    target = every[:, HONEST].mean(axis=1).max() + 1e-6
+    assert every.mean(axis=1)[:-1].max() > target  # The liars' own models would have stopped the run.
+    assert run("e.toml", stop_at=target).rounds == 4
+
+
+@pytest.mark.parametrize("name", ["alie", "krum", "listed"])
+def test_stored_runs_under_attack_repeat(name, monkeypatch, tmp_path):
+    with tarfile.open(Path(__file__).parents[1] / "stored" / "attacks-1.tar.gz") as archive:
+        archive.extractall(filter="data")
+    monkeypatch.setenv("GOSSAMER_TRUST", str(tmp_path / "listed"))
+    stored = gs.load(name)
+    assert np.isnan(stored.final_accuracy).sum() == (2 if name == "listed" else 1) and stored.report().is_file()
+    assert (run(f"{name}/experiment.toml").weights() == stored.weights()).all()

@@ -105,8 +105,9 @@ def write(
     The folder is also what the image is built from, and has the experiment's own files. The run key is new, in files
     that only we can read. `flags` are added to the coordinator's command. A container runs `group_size` nodes.
     `job` saves preparing the experiment again. Without `batches`, each node's frames have their own MQTT topics.
-    Raises RunError: the folder is not new.
+    Raises RunError: the folder is not new, or the experiment has an attack.
     """
+    experiment.faults.refuse_attack()
     run = run_name(experiment)
     # In Kubernetes all clusters of a namespace have their services in one place.
     broker = f"{cluster_name(run)}-broker" if kind == "kubernetes" else "broker"

@@ -85,7 +85,7 @@ class Attacker:
             raise ValueError(f"did not return a tuple of {len(like)} arrays, as the message is")
         given = result if len(like) > 1 else (result,)
         arrays = [_array_like(*one) for one in zip(given, like, range(len(like)), strict=True)]
-        encoded = encode(np.float32(field), arrays, self._settings.bits)
+        encoded = encode(np.float32(float(field)), arrays, self._settings.bits)
         assert self._settings.rules is not None and self._settings.rules.arrays is not None
         if not self._settings.rules.arrays.allows(arrays, len(encoded.payload)):
             shapes = ", ".join(str(list(array.shape)) for array in arrays)
