@@ -83,13 +83,12 @@ def message_bounds(read: ReadClass, known: Mapping[str, int]) -> Iterator[Bound]
     """Yield a bound for each array of a class's messages, unless they are all of the model."""
     for position, (form, sent) in enumerate(zip(read.contents or (), read.sent, strict=False)):
         assert read.ranges
-        lengths = [0] * 4  # the least and the greatest of each axis
-        for axis, (fixed, bound) in enumerate(zip(sent.are_fixed, sent.lengths, strict=True)):
-            most = min(count(bound, known), _WORD_MAX)
-            lengths[2 * axis : 2 * axis + 2] = most if fixed else 0, most
+        most = [min(count(length, known), _WORD_MAX) for length in sent.lengths]
+        axes = [(length if is_fixed else 0, length) for length, is_fixed in zip(most, sent.are_fixed, strict=True)]
+        rows, columns, *_ = *axes, (0, 0), (0, 0)
         element = {"f32": Element.FLOAT, "u32": Element.WHOLE, "bool": Element.BOOL}[form.element]
-        span = read.ranges.stored(carried_place(position)) if element is Element.WHOLE else (0, 1)
-        yield Bound(element, form.rank, min(count(sent.size, known), _WORD_MAX), *lengths, *span)
+        low, high = read.ranges.stored(carried_place(position)) if element is Element.WHOLE else (0, 1)
+        yield Bound(element, form.rank, min(count(sent.size, known), _WORD_MAX), *rows, *columns, low, high)
 
 
 def uses(read: ReadClass) -> frozenset[str]:

@@ -51,10 +51,10 @@ class Habits:
     sent: float = 0
     asked: float = 0
     values: float = 0
+    message_bytes: float = 0
     training: Effort = field(default_factory=Effort)
     sharing: Effort = field(default_factory=Effort)
     merging: Effort = field(default_factory=Effort)
-    message_bytes: float = 0
 
     @property
     def steps(self) -> float:
@@ -135,9 +135,8 @@ class Rehearsal:
                 node.begin(**facts, round=number, w=start + wave, start=start, gradient=wave.copy())
                 merges = rounds * (number + 1 == rounds) if self._merges_once else 1
                 for entry, given, phase in _calls(program, degree, waiting if merges else []):
-                    given = (
-                        (_like_packed(given[0], node.packed),) if entry == "merge" and program.sends_arrays else given
-                    )
+                    if entry == "merge" and program.sends_arrays:
+                        given = (_like_packed(given[0], node.packed),)
                     times = {"see_gradient": gradients, "merge": merges}.get(entry, 1)
                     efforts[phase].update({what: times * n for what, n in self._effort(node, entry, given).items()})
                 packed, sent, asked = packed + len(node.packed), sent + len(node.sent), asked + len(node.asked_for)
@@ -148,8 +147,7 @@ class Rehearsal:
         limits = settings.rules and settings.rules.arrays
         if limits and limits.bounds and not packed:  # It packs only in answers, or in later rounds.
             mean, message_bytes = sum(bound.size for bound in limits.bounds), limits.most_bytes
-        habits = Habits(packed / rounds, sent / rounds, asked / rounds, mean, **means)
-        return replace(habits, message_bytes=message_bytes / max(packed, 1))
+        return Habits(packed / rounds, sent / rounds, asked / rounds, mean, message_bytes / max(packed, 1), **means)
 
     def _node(self, name: str, program: Program) -> Node:
         settings, peers = self._settings, int(self._job.config["peers_max"])

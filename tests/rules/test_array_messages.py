@@ -221,6 +221,21 @@ def test_a_vector_of_the_models_size_travels_as_a_model(engine, tmp_path):
         assert set(other.metrics["bytes_sent"].flat) == {2 * (FRAME_BYTES + 8 + 10 + 4 + count)}
 
 
+def test_lists_of_messages_may_differ_in_length(tmp_path):
+    text = """
+class Mine(Rules):
+    def share(self):
+        self.pack(1.0, 1001 * np.arange(self.node + 1))
+        self.send_all()
+
+    def merge(self):
+        joined = np.concatenate([self.message(m) for m in range(self.messages)])
+        self.w[:2] = [len(joined), joined.sum()]
+"""
+    for engine in ENGINES:  # Node 0 hears nodes 1 and 3.
+        assert run(tmp_path, text, engine=engine, policy={"bits": 8}).weights(0)[:2].tolist() == [2 + 4, 7007]
+
+
 def test_buffers_are_sized_by_the_bounds(tmp_path):
     def plan(packed):
         program = translated(tmp_path, ONE_VECTOR.format(packed=packed))
@@ -248,6 +263,11 @@ def test_buffers_are_sized_by_the_bounds(tmp_path):
         ("self.pack(1.0, self.w, 1)", "a = self.message(0)[2]", ("below 2",)),
         ("self.pack(1.0, [1.0, 2.0])", "pass", ("np.array",)),
         ("self.pack(1.0, np.zeros(self.next()))", "pass", ("bound",)),
+        (
+            "self.pack(1.0, self.twice(self.w), 1)",
+            "self.twice(self.message(0)[0])\n\n    def twice(self, x):\n        return np.append(x, x)",
+            ("grow", "fixed length"),
+        ),
     ],
 )
 def test_what_cannot_be_translated_names_its_cause(share, merge, words, tmp_path):

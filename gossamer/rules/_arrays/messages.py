@@ -49,7 +49,7 @@ def _note(frame: Frame, arrays: Sequence[Elements]) -> None:
 def _sent(array: Elements) -> Passed:
     """Return what a receiver knows of an array. Only a length that is known before the run is the same there."""
     fixed = tuple(map(exact, array.shape))
-    shape = tuple(size and length for size, length in zip(fixed, array.shape, strict=True))
+    shape = tuple(length if size else None for size, length in zip(fixed, array.shape, strict=True))
     bounds = tuple(size or bound for size, bound in zip(fixed, array.bounds, strict=True))
     return Passed(shape, bounds, product(fixed) or array.size)
 

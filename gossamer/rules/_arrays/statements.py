@@ -38,28 +38,28 @@ _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
 
 
 def lower(read: ReadClass) -> ReadClass:
-    """Return a class whose methods have only loops over elements. Raises RulesError."""
+    """Return a class whose methods have only loops over elements. Raises RulesError.
+
+    What `merge` reads depends on what `share` packs. The first try takes a single vector for the model, and guesses
+    any other arrays. Each further try takes them to be what the ones before have packed.
+    """
     refuse_mixed_types(read)
-    is_vector = read.contents in (None, VECTOR)
-    received = () if is_vector else messages.guessed(read.contents or ())
-    # What `merge` reads depends on what `share` packs, so a first try finds that out.
+    received = () if read.contents is None or read.contents == VECTOR else messages.guessed(read.contents)
     for tries in range(_TRIES_MAX):
         knowledge = Knowledge(Irregular(read.written), received)
         lowered = _lowered(read, knowledge)
         packed = tuple(knowledge.packed)
-        if read.contents is None or not packed or (is_vector and not tries and packed == messages.MODEL):
-            break
-        packed = tuple(map(Passed.joined, received, packed, strict=True)) if tries else packed
-        if packed == received or any(one.capacity is None or None in one.bounds for one in packed) and received:
-            break
+        if tries and packed:
+            packed = tuple(map(Passed.joined, received, packed, strict=True))
+        is_unbounded = any(one.capacity is None or None in one.bounds for one in packed)  # A later try refuses that.
+        if read.contents is None or packed in ((), received or messages.MODEL) or (received and is_unbounded):
+            if isinstance(lowered, list):
+                raise RulesError(sorted(lowered))
+            return replace(lowered, sent=tuple(map(messages.bounds_of, received)))
         received = packed
-    else:
-        pack = next(packs_of(read.written))
-        what = "packs arrays that grow with those that the class receives"
-        lowered = [read.sources[pack.method].problem(pack.verb.at, what, "give them a fixed length")]
-    if isinstance(lowered, list):
-        raise RulesError(sorted(lowered))
-    return replace(lowered, sent=tuple(map(messages.bounds_of, received)))
+    pack = next(packs_of(read.written))
+    what = "packs arrays that grow with those that the class receives"
+    raise RulesError([read.sources[pack.method].problem(pack.verb.at, what, "give them a fixed length")])
 
 
 def _lowered(read: ReadClass, knowledge: Knowledge) -> ReadClass | list[RulesProblem]:

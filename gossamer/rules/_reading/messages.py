@@ -53,11 +53,11 @@ def reads_any_arrays(methods: Sequence[tree.Method], entries: Sequence[str]) -> 
 
 def unlike_packs(methods: Sequence[tree.Method]) -> Iterator[tuple[Pack, str, str]]:
     """Yield each call whose arrays differ from those of the first in number or type, with the problem and the fix."""
-    first, *others = [*packs_of(methods)] or [None]
-    for pack in others:
-        if pack and first and pack.contents != first.contents:
-            line = getattr(first.verb.at, "lineno", 0)
-            what = f"packs {described(pack.contents)}, but line {line} packs {described(first.contents)}"
+    packs = [*packs_of(methods)]
+    for pack in packs:
+        if pack.contents != packs[0].contents:
+            line = getattr(packs[0].verb.at, "lineno", 0)
+            what = f"packs {described(pack.contents)}, but line {line} packs {described(packs[0].contents)}"
             yield pack, what, "pack the same kinds of arrays in every call; they may be empty"
 
 

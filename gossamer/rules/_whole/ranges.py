@@ -87,11 +87,9 @@ class Ranges:
                     elif kind == "u32[]":
                         self._join((name, "argument", own), place_of(method, given))
             case tree.Verb(name=verb, arguments=arguments):
-                for one in (one for one in arguments if isinstance(one, tree.Carried) and one.array.type == "u32[]"):
-                    sent = tree.Field("u32", *carried_place(one.position), at=one.at)
-                    own = tree.Item("u32", one.array, sent, at=one.at)
-                    target, source = (sent, own) if verb == "pack" else (own, sent)
-                    self._flows.append((place_of(method, target), method, source))
+                for one in arguments:
+                    if isinstance(one, tree.Carried) and one.array.type == "u32[]":
+                        self._note_carried(method, one, is_packed=verb == "pack")
             case tree.Sort(array=array, keys=tree.Window()):
                 self._flows.append((place_of(method, array), method, Span(0, 2**31 - 1)))
             case tree.Point(name=name, array=array):
@@ -101,6 +99,13 @@ class Ranges:
                     self._join(place_of(method, piece), place_of(method, root))
             case tree.Compare(left=tree.Array() as left, right=right):
                 self._join(place_of(method, left), place_of(method, right))
+
+    def _note_carried(self, method: str, carried: tree.Carried, *, is_packed: bool) -> None:
+        """Let the whole numbers that are packed at a position flow to the arrays that are read from it."""
+        sent = tree.Field("u32", *carried_place(carried.position), at=carried.at)
+        element = tree.Item("u32", carried.array, sent, at=carried.at)
+        target, source = (sent, element) if is_packed else (element, sent)
+        self._flows.append((place_of(method, target), method, source))
 
     def _group(self, place: Place) -> Place:
         while place in self._leaders:
