@@ -98,7 +98,7 @@ def _forged(view: AttackView, key: object, forge: Callable[[list[F32], F32 | Non
             if array.dtype.kind == "f" and array.ndim and is_alike and len(honest) >= fewest:
                 found[at] = forge(honest, own)
         view.shared[key] = found
-    arrays = tuple(one if false is None else false for one, false in zip(true, view.shared[key], strict=True))
+    arrays = tuple(one if false is None else false.copy() for one, false in zip(true, view.shared[key], strict=True))
     return arrays if isinstance(view.message, tuple) else arrays[0]
 
 

@@ -5,6 +5,8 @@ import pytest
 from scipy.stats import norm
 
 from gossamer.errors import RunError
+from gossamer.native._core import library
+from gossamer.twin_sim import native_nodes
 from tests.conformance.test_equal import assert_equal_everywhere, first_difference, prepare
 from tests.conformance.test_equal import run as rows_of
 from tests.conformance.test_independent_frames import BAD_LINK, CASES, small
@@ -192,6 +194,19 @@ def test_a_true_message_arrives_as_without_an_attack(defence, tmp_path):
     honest = rows_of(prepare(tables, tmp_path), "native", tmp_path)
     tables["faults"] = {"liars": [0, 3], "attack": own_attack(tmp_path, "    return view.message")}
     assert first_difference(honest, rows_of(prepare(tables, tmp_path), "native", tmp_path)) is None
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("defence", ["gist", "pulls"])
+def test_a_build_without_vectors_agrees(defence, tmp_path, monkeypatch):
+    monkeypatch.setattr(native_nodes, "library_for", lambda image: library("GS_LANES=1", fast=False))
+    faults = {"liars": [0, 3], "attack": own_attack(tmp_path, EVERYTHING)}
+    assert_equal_everywhere(DEFENCES[defence] | {"faults": faults}, tmp_path, ("numpy", "native"))
+
+
+def test_an_attack_may_change_the_result_of_a_shipped_one(tmp_path):
+    body = "    from gossamer.rules.attacks import ipm\n    forged = ipm(view, 1.0)\n    forged *= 2\n    return forged"
+    assert (attacked(tmp_path, own_attack(tmp_path, body)).x == attacked(tmp_path, "ipm", {"epsilon": 2.0}).x).all()
 
 
 ARRAYS = """
