@@ -118,7 +118,7 @@ class Mine(Rules):
             self.w[0] += len(self.message(m)[1])
 """
     result = run(tmp_path, text, engine=engine, policy={"bits": 16})
-    # Gaps of 8 take a stop bit, two low bits and two more for their high part; the first is 0. Three numbers take 6 bits.
+    # A gap of 8 takes five bits, and the first, which is 0, takes three. The last array takes six.
     gap_bytes = [0, *((5 * count - 2 + 7) // 8 for count in (8, 16, 24))]
     fixed_bytes = FRAME_BYTES + 8 + 3 * 10 + 2 * 9 + 4 + 1
     wanted = [fixed_bytes + own + 2 * round_ for round_ in range(4) for own in gap_bytes]
