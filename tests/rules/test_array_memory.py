@@ -130,6 +130,22 @@ def test_the_advice_fits_the_temporary_and_is_only_given_if_it_matters(tmp_path,
     assert "avoid" not in said_by(capsys, tmp_path, "experiment", "size").err
 
 
+@pytest.mark.parametrize(("results", "names"), [("found", "found"), ("found, 0", "found, _")])
+def test_a_short_result_of_a_helper_is_not_sized_like_the_model(tmp_path, results, names):
+    rules = f"""
+    def positive(self):
+        found = np.array([k for k in range(3) if self.w[k] > 0])
+        return {results}
+    def merge(self):
+        {names} = self.positive()
+        padded = np.concatenate([[-1], found])
+        n = len(padded)
+        square = np.zeros((n, n))
+        square[0, 0] = self.w[0]
+        self.w[0] = np.sort(square, axis=1)[0, 0]"""
+    assert large_job(tmp_path, rules).experiment.own_plan("policy").temporary_bytes <= 4 * (2 * 4 * 4 + 3 + 3 + 4 + 2)
+
+
 def test_slices_that_follow_the_advice_are_small(tmp_path):
     rules = "    def merge(self):\n        for i in range(2): self.w[i : i + 64] = np.sort(self.w[i : i + 64])"
     assert large_job(tmp_path, rules).experiment.own_plan("policy").temporary_bytes == 4 * 64

@@ -10,8 +10,7 @@ from gossamer.rules import _tree as tree
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.frame import Frame, Value, changed_while_borrowed
 from gossamer.rules._arrays.knowledge import Passed
-from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, fact, is_constant
-from gossamer.rules._arrays.sizes import Size
+from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, is_constant
 from gossamer.rules._arrays.subscripts import named
 from gossamer.rules._arrays.values import UNNAMED, Elements, Root, View, whole_view
 from gossamer.rules._operations import Operation, is_call
@@ -106,9 +105,7 @@ def array_call(frame: Frame, operation: Operation) -> Value:
     """Lower a call of a helper that returns an array, which it copies into a temporary of the caller."""
     (helper,), rank = operation.operands, operation.form.rank
     assert isinstance(helper, tree.Helper)
-    # Until the helper has been lowered, the likeliest shape keeps the caller's lengths constant.
-    guess = Passed((None, fact("parameters"))[-rank:], (Size(),) * rank, Size())
-    known: Passed = frame.knowledge.get(("result", helper.name), guess)
+    known = frame.knowledge.result(("result", helper.name), rank)
     out = frame.allocate(operation.at, operation.form.element)
     frame.resize(out, known.capacity)
     since = len(frame.held)

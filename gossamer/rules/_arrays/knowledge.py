@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple
 
 from gossamer.rules import _tree as tree
-from gossamer.rules._arrays.numbers import NOWHERE
+from gossamer.rules._arrays.numbers import NOWHERE, fact
 from gossamer.rules._arrays.sizes import Size, either
 from gossamer.rules._arrays.values import Root
 from gossamer.rules._irregular import Irregular
@@ -47,6 +47,7 @@ class Knowledge:
         self.irregular = irregular
         self.received = received  # what this try takes the arrays of a message to be; none for a model
         self.packed: list[Passed] = []  # what this pass has found them to be
+        self._corrected: dict[Hashable, tuple[Expr | None, ...]] = {}  # the shapes of results that were guessed wrong
         self.forget()
 
     def forget(self) -> None:
@@ -55,14 +56,33 @@ class Knowledge:
         self.arrays: dict[Root, tree.Array] = {}
         self.names: dict[Hashable, str] = {}  # of temporaries, by what they are for
         self._facts: dict[Hashable, Any] = {}
+        self._guessed: dict[Hashable, tuple[Expr | None, ...]] = {}
 
     def get(self, key: Hashable, default: Any = None) -> Any:
         """Return a fact."""
         return self._facts.get(key, default)
 
-    def learn[Fact](self, key: Hashable, fact: Fact, join: Callable[[Fact, Fact], Fact], at: ast.AST = NOWHERE) -> Fact:
+    def result(self, key: Hashable, rank: int) -> Passed:
+        """Return what is known of a helper's result.
+
+        Until the helper has been lowered, that is the likeliest shape, which keeps the caller's lengths constant.
+        """
+        known: Passed | None = self._facts.get(key)
+        if known:
+            return known
+        shape = self._corrected.get(key) or self._guessed.setdefault(key, (None, fact("parameters"))[-rank:])
+        return Passed(shape, (Size(),) * rank, Size())
+
+    def correct_guesses(self) -> bool:
+        """Note the results whose shapes were guessed wrong, and tell whether there are any."""
+        shapes = {key: self._facts[key].shape for key in self._guessed if key in self._facts}
+        wrong = {key: shape for key, shape in shapes.items() if shape != self._guessed[key]}
+        self._corrected |= wrong
+        return bool(wrong)
+
+    def learn[Fact](self, key: Hashable, new: Fact, join: Callable[[Fact, Fact], Fact], at: ast.AST = NOWHERE) -> Fact:
         """Add what holds in one place, and return what holds in all."""
-        found = join(self._facts[key], fact) if key in self._facts else fact
+        found = join(self._facts[key], new) if key in self._facts else new
         if key not in self._facts or found != self._facts[key]:
             self._facts[key], self.news = found, at
         return found

@@ -15,7 +15,7 @@ from gossamer.rules._arrays import calls
 from gossamer.rules._arrays.code import RefusedError
 from gossamer.rules._arrays.frame import Frame, Value
 from gossamer.rules._arrays.knowledge import Passed
-from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, fact, is_constant, zero
+from gossamer.rules._arrays.numbers import NOWHERE, ZERO, compare, count_of, is_constant, zero
 from gossamer.rules._arrays.sizes import Size
 from gossamer.rules._arrays.values import UNNAMED, Elements, Root, View, whole_view
 from gossamer.rules._operations import Bind, Form, Operation, Unpack, form_of, is_operation
@@ -81,7 +81,8 @@ def _learn(frame: Frame, position: int, array: Elements, roots: Collection[Root]
 def unpack(frame: Frame, piece: Unpack) -> None:
     """Lower the call of a helper with several results, and give them to their variables."""
     code, helper = frame.code, piece.call
-    known = [_known(frame, helper, position, one.value) for position, one in enumerate(piece.bindings)]
+    ranks = [form_of(one.value).rank for one in piece.bindings]
+    known = [frame.knowledge.result(("result", helper.name, position), rank) for position, rank in enumerate(ranks)]
     places = [_allocated(frame, helper, *pair) for pair in zip(piece.bindings, known, strict=True)]
     since = len(frame.held)
     with frame.scope():
@@ -97,14 +98,6 @@ def unpack(frame: Frame, piece: Unpack) -> None:
         borrows = result.roots - passed | ({UNNAMED} if is_repeated else set())
         view = replace(whole_view(elements[0], shape, result.bounds), capacity=result.capacity, borrows=borrows)
         frame.variables.bind(binding.name, view)
-
-
-def _known(frame: Frame, helper: tree.Helper, position: int, value: Expr) -> Passed:
-    """Return what is known of a result. Until the helper has been lowered, that is the likeliest shape."""
-    rank = form_of(value).rank
-    guess = Passed((None, fact("parameters"))[-rank:], (Size(),) * rank, Size())
-    known: Passed = frame.knowledge.get(("result", helper.name, position), guess)
-    return known
 
 
 def _allocated(frame: Frame, helper: tree.Helper, binding: Bind | tree.Assign, known: Passed) -> Sequence[tree.Array]:

@@ -88,7 +88,7 @@ def _lowered(read: ReadClass, knowledge: Knowledge) -> ReadClass | list[RulesPro
                 growing = source.problem(
                     knowledge.news, "an array grows here without a bound", "give it a fixed length"
                 )
-        if irregular.has_grown:  # What has been learned is about another layout.
+        if knowledge.correct_guesses() or irregular.has_grown:  # What has been learned is about another layout.
             irregular.has_grown = False
             knowledge.forget()
             return _lowered(read, knowledge)
