@@ -273,6 +273,17 @@ def _shared_layers(e: Setup) -> Breach:
     return f"policy.personal is {personal} and the model trains {layers}", "lower it, or train more layers"
 
 
+def _small_matrices(e: Setup) -> Breach:
+    """Compare the option `side` with each layer's rows and columns. A batch normalization counts as one column."""
+    longest = max(
+        block.weights if e.network.layers[block.layer].tracks else max(block.outputs, block.weights // block.outputs)
+        for block in e.network.trainable
+    )
+    if longest <= e.own_values("policy").get("side", longest):
+        return None
+    return f"one has {longest}", f"set policy.side = {longest}"
+
+
 def _changes_dp_gaussian(program: Program) -> bool:
     """Tell whether a class inherits from that method but behaves differently, which may void its accounting."""
     from gossamer.rules import load
@@ -321,6 +332,9 @@ ASSUMPTIONS: Final = {
         "that a merge leaves out policy.suspects models", _selection, required_if=_selects_nowhere
     ),
     "shared layers": _Assumption("at least one shared layer", _shared_layers, is_required=True),
+    "small matrices": _Assumption(
+        "that no layer has more rows or columns than policy.side", _small_matrices, is_required=True
+    ),
     "batch normalization": _Assumption("a batch normalization", _batch_normalization),
     "secret noise": _Assumption("secret noise", _secret_noise, on_boards=_PUBLIC_NOISE),
 }

@@ -9,12 +9,14 @@ import numpy as np
 import pytest
 
 import gossamer as gs
+from gossamer.errors import ExperimentError
 from gossamer.rules import load
 from gossamer.rules.methods import source_of
-from tests.methods.tiny import KITE, RATE, Trace, assert_close, metropolis, run
+from tests.methods.tiny import KITE, RATE, Trace, assert_close, experiment, metropolis, run
 
 W = metropolis(KITE)
 OVERHEAD_BYTES = 38 + 8 + 10 + 4  # a frame's header and tag, a message's header, and an array's header and scale
+NUMBER_BYTES = 6 + 8 + 1  # a single whole number: its header, its value and its width (SPEC.md 10.8)
 DENSE = {"layers": [3, 4, 3]}
 # Each block of the weights, in their order: a matrix, or a vector that is sent whole.
 DENSE_BLOCKS = [(4, 3), (4,), (3, 4), (3,)]
@@ -76,7 +78,18 @@ def test_power_gossip_compresses_layers_without_biases_but_not_batch_normalizati
         x = power_gossip(x, DEEP_BLOCKS, vectors, t)
         assert_close(trace.x[t + 1], x)
     # Node 4 has one peer. It sends the 23 values of the vectors, and one for each of 4 + 1 rows or 2 + 8 columns.
-    assert (trace.column("bytes_sent")[:, 4] == [OVERHEAD_BYTES + 4 * (23 + count) for count in (5, 10) * 3]).all()
+    wanted = [8 * (OVERHEAD_BYTES + NUMBER_BYTES) + 4 * (23 + count) for count in (5, 10) * 3]  # two messages per layer
+    assert trace.column("bytes_sent")[:, 4].tolist() == wanted
+
+
+@pytest.mark.parametrize(
+    ("model", "longest"), [({"layers": [3, 7, 4, 3]}, 7), ({"layers": [3, 2, 3]}, 3), (DEEP, 12)], ids=str
+)
+def test_power_gossip_needs_a_side_as_long_as_any_tensors(model: dict[str, Any], longest: int, tmp_path: Path) -> None:
+    with pytest.raises(ExperimentError, match=f"policy.side = {longest}"):
+        experiment(tmp_path, "power_gossip", model=model, policy={"side": longest - 1})
+    tight = run(tmp_path, "power_gossip", model=model, policy={"side": longest})
+    assert (tight.x == run(tmp_path, "power_gossip", model=model).x).all()
 
 
 def test_power_gossip_keeps_the_mean_with_few_bits_and_with_equal_layers(tmp_path: Path) -> None:

@@ -32,7 +32,7 @@ def test_every_method_is_listed_documented_and_readable_without_running(capsys: 
     assert [line.split()[0] for line in capsys.readouterr().out.splitlines()] == list(METHODS)
     assert not METHODS.keys() & _CHOICES["policy"].keys()
     files = {path.name for path in (ROOT / "gossamer/rules/methods").glob("[a-z]*.py")}
-    assert files == {"metropolis.py"} | {source.partition(":")[0] for source in METHODS.values()}
+    assert files == {"metropolis.py", "tensors.py"} | {source.partition(":")[0] for source in METHODS.values()}
     for name in METHODS:
         program, unrun = load(source_of(name)), load(source_of(name), run=False)
         assert (unrun.hash, assumed_by(unrun), program.warnings) == (program.hash, assumed_by(program), ())

@@ -1,40 +1,40 @@
 """PowerGossip (Vogels, Karimireddy and Jaggi, NeurIPS 2020, arXiv:2008.01425), with one power iteration per round."""
 
-from gossamer.rules import f32, kept, scratch
-from gossamer.rules.methods.metropolis import Metropolis
+import numpy as np
+
+from gossamer.rules import f32, kept, option, scratch, u32
+from gossamer.rules.methods.tensors import Tensors
 
 
-class PowerGossip(Metropolis):
-    """PowerGossip: neighbours mix p q^T, a rank-1 approximation of the difference between their weight matrices."""
+class PowerGossip(Tensors):
+    """PowerGossip: neighbours mix (x_j - x_i) v v^T, a rank-1 approximation of each weight matrix's difference."""
 
-    assumes = ("lockstep", "no loss", "fixed graph", "symmetric graph")
-    factors, is_p = kept(f32, 0.0, ("peers", "parameters + 2 * layers")), scratch(f32, "parameters + 2 * layers")
+    assumes = ("lockstep", "no loss", "fixed graph", "symmetric graph", "small matrices")
+    side = option(u32, 1024, low=1)  # the most rows or columns that a tensor can have
+    v = kept(f32, 0.0, ("2 * layers * peers", "side"))  # one row for each tensor and peer
+    p = scratch(f32, ("2 * layers * peers", "side"))
 
     def share(self):
-        for place, factors in enumerate(self.factors):
-            self.sweep(factors, 0.0)
-            products = factors[self.is_p > 0]
-            self.pack(self.peers, products)
-            self.send(place)
-            factors[self.is_p > 0] = products  # as the peer reads them, after quantization
+        for k in range(2 * self.layers):
+            first, end, columns = self.tensor(k)
+            x = self.w[first:end].reshape(-1, columns)
+            x = x.T if self.round % 2 and columns > 1 else x  # A single column is always mixed exactly.
+            for j in range(self.peers):
+                v = self.v[k * self.peers + j, : x.shape[1]]
+                p_i = self.p[k * self.peers + j, : x.shape[0]]
+                v[:] = v / np.linalg.norm(v) if v @ v > 0 else len(v) ** -0.5
+                p_i[:] = x @ v
+                self.pack(self.peers, k, p_i)  # quantizes `p_i`
+                self.send(j)
 
     def merge(self):
-        for m, weight in enumerate(self.mixing_weights()):
-            factors, sign = self.factors[self.sender(m)], 1 if self.node < self.peer(self.sender(m)) else -1
-            factors[self.is_p > 0] = sign * (self.message(m) - factors[self.is_p > 0])  # the same at both ends
-            self.sweep(factors, sign * weight)
-
-    def sweep(self, factors, weight):  # Add weight * p q^T to each matrix x; without a weight, compute p = x q.
-        for k in range(2 * self.layers):  # Biases (odd k) and batch normalizations are columns, and so mixed exactly.
-            first = self.bias_start(k // 2) if k % 2 else self.layer_start(k // 2)
-            end = self.layer_end(k // 2) if k % 2 else self.bias_start(k // 2)
-            columns = 1 if k % 2 or self.is_batch_norm(k // 2) else (end - first) // self.layer_outputs(k // 2)
-            x, i, j = self.w[first:end].reshape(-1, columns), first + k, end + k + 1 - columns
-            if self.round % 2 and columns > 1:
-                x, i, j = x.T, j, i  # The last round's p is now q.
-            p, q = factors[i : i + len(x)], factors[j : j + x.shape[1]]
-            if weight:
-                x += weight * p[:, None] * q
-            else:
-                q[:] = q / (q @ q) ** 0.5 if q @ q > 0 else len(q) ** -0.5
-                p[:], self.is_p[i : i + len(p)] = x @ q, 1
+        for m in range(self.messages):
+            j = self.sender(m)
+            k, p_j = self.message(m)
+            first, end, columns = self.tensor(k)
+            x = self.w[first:end].reshape(-1, columns)
+            x = x.T if self.round % 2 and columns > 1 else x
+            v = self.v[k * self.peers + j]
+            p_i = self.p[k * self.peers + j, : x.shape[0]]
+            x += self.metropolis_weight(self.field(m)) * np.outer(p_j - p_i, v[: x.shape[1]])
+            v[: len(p_i)] = p_j - p_i if self.node < self.peer(j) else p_i - p_j  # the same at both ends
