@@ -103,6 +103,11 @@ def _mnist_raw() -> Dataset:
     return replace(_mnist(), name="mnist_raw", feature_scale=1.0)
 
 
+def _mnist_centred() -> Dataset:
+    """Load the same images, which nodes see as -1 to 1."""
+    return replace(_mnist(), name="mnist_centred", feature_scale=2 / 255, feature_offset=-1.0)
+
+
 _MOTIONS = ("Standing", "Running", "Walking", "Badminton")
 MOTIONS_TRAIN: Final = 40  # rows of the published training part
 _MOTIONS_SHAPE = (6, 100)  # three axes each of a watch's accelerometer and gyroscope; ten seconds
@@ -207,6 +212,7 @@ DATA_SETS: Final[dict[str, Callable[[], Dataset]]] = {
     "mnist_1d": mnist_1d,
     "mnist": _mnist,
     "mnist_raw": _mnist_raw,
+    "mnist_centred": _mnist_centred,
     "basic_motions": _basic_motions,
     "japanese_vowels": _japanese_vowels,
     "shapes": shapes,

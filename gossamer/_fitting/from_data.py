@@ -32,7 +32,7 @@ from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import I64, Shape
 
 _SHAPES: Final = {  # of built-in sets and of formats
-    **dict.fromkeys(("mnist", "mnist_raw"), Shape(28, 28, 1)),
+    **dict.fromkeys(("mnist", "mnist_raw", "mnist_centred"), Shape(28, 28, 1)),
     **dict.fromkeys(("cifar10", "cifar100"), Shape(32, 32, 3)),
     "digits": Shape(8, 8, 1),
     "mnist_1d": Shape(40, 1, 1),

@@ -70,6 +70,14 @@ def test_mnist_is_the_published_one() -> None:
     assert not mnist.x.reshape(-1, 28, 28)[:, 0].any()  # digits are 20 by 20, about the middle
 
 
+@pytest.mark.parametrize(("name", "black", "white"), [("mnist", 0, 1), ("mnist_centred", -1, 1), ("mnist_raw", 0, 255)])
+def test_mnist_comes_in_three_ranges(name: str, black: int, white: int) -> None:
+    images, mnist = load_or_skip(name), load_or_skip("mnist")
+    assert images.name == name and (images.x == mnist.x).all() and (images.y == mnist.y).all()
+    seen = np.array([images.x.min(), images.x.max()]) * images.feature_scale + images.feature_offset
+    assert seen == pytest.approx([black, white])
+
+
 def test_basic_motions_are_the_published_ones() -> None:
     """The archive's description: 40 and 40 rows, ten of each class, 100 steps of six channels.
 
