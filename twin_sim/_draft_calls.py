@@ -13,6 +13,7 @@ from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, declarations
 from gossamer.rules import Rules, RulesFaultError
+from gossamer.rules._drafts.interface import check_falsifiable
 from gossamer.rules._drafts.program import Draft
 from gossamer.rules._drafts.runner import Runner
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE
@@ -50,8 +51,8 @@ class _Core(Rules):
 
     view: Any  # gs_rules_node_t *
 
-    def __init__(self, ffi: Any, lib: Any, state: State) -> None:
-        self._ffi, self._lib, self._state = ffi, lib, state
+    def __init__(self, ffi: Any, lib: Any, state: State, falsifies: bool) -> None:
+        self._ffi, self._lib, self._state, self._falsifies = ffi, lib, state, falsifies
         self._where = ffi.new("char[]", b"")
 
     def _do(self, verb: str, *arguments: Any) -> Any:
@@ -97,6 +98,8 @@ class _Core(Rules):
         return array[()]
 
     def _pack_arrays(self, weight: np.float32, arrays: Sequence[Array]) -> Any:
+        if self._falsifies:
+            check_falsifiable(arrays)
         ffi = self._ffi
         members = [
             (
@@ -168,6 +171,7 @@ class DraftCalls:
         self._seed, self._parts = job.experiment.experiment.seed, int(job.config["rules_parts"])
         is_lossless = job.experiment.experiment.pace == "lockstep" and job.plan.leaves_frames_alone
         self._reads_ahead = is_lossless and "message" in draft.uses and not draft.indexed and self._parts == 1
+        self._liars_falsify = job.experiment.faults.lie != "none" and not draft.needs["tells_lies"]
         self._nodes: dict[int, tuple[Runner, _Core]] = {}
         self._held: list[Any] = []  # what the table points to
 
@@ -230,7 +234,8 @@ class DraftCalls:
         if view.id not in self._nodes:
             state = State(self._seed, view.rng.stream, view.id, self._parts, view.parameters, steps=2**62)
             state.layers, state.sends_arrays = self._layers, self._draft.sends_arrays
-            self._nodes[view.id] = self._draft.runner(self._values), _Node(self._ffi, self._lib, state)
+            node = _Node(self._ffi, self._lib, state, view.lies and self._liars_falsify)
+            self._nodes[view.id] = self._draft.runner(self._values), node
         runner, core = self._nodes[view.id]
         core.view = view
         result = runner.call(core, entry, *given)

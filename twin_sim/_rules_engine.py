@@ -7,12 +7,13 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
+from gossamer.rules._drafts.interface import check_falsifiable
 from gossamer.rules._table import BY_SAMPLE
 from gossamer.rules.author import U32
 from gossamer.rules.errors import RulesFaultError
 from gossamer.spec import array_message, nn, quant
 from gossamer.spec._slices import cut_slices
-from gossamer.spec.constants import Unit
+from gossamer.spec.constants import Lie, Unit
 from gossamer.spec.nn import F32, I64, Dropout, Network
 from gossamer.spec.robust import lie
 from gossamer.spec.settings import Settings
@@ -65,6 +66,8 @@ class NodeEngine:
     def encode(self, field: np.float32, arrays: Sequence[array_message.Array]) -> array_message.Encoded:
         """Return the message of some arrays that the node packs. Raises RulesFaultError if it is too large."""
         assert self.settings.rules is not None and self.settings.rules.arrays is not None
+        if self.falsifies and self.settings.lie is not Lie.NONE:
+            check_falsifiable(arrays)
         encoded = array_message.encode(field, self._falsified(arrays) if self.falsifies else arrays, self.settings.bits)
         if not self.settings.rules.arrays.allows(arrays, len(encoded.payload)):
             raise RulesFaultError("BOUND")

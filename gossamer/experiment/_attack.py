@@ -50,6 +50,8 @@ def complete_attack(faults: FaultsSection, folder: Path, may_run: bool) -> tuple
         faults, wrong = _with_file(faults, folder, may_run)
         if wrong or faults.attack_code is None:
             return faults, wrong
+    elif faults.attack in ("flip", "noise"):
+        return faults, [(_KEY, f"is {faults.attack!r}", f'write faults.lie = "{faults.attack}" instead')]
     elif faults.attack not in SHIPPED:
         close = get_close_matches(str(faults.attack).lower(), SHIPPED, 1, 0.5)
         fix = f"choose {', '.join(SHIPPED)} or none, or write FILE.py:FUNCTION"

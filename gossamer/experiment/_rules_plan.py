@@ -20,7 +20,7 @@ from gossamer.experiment._rules_needs import (
 )
 from gossamer.experiment._setup import Setup
 from gossamer.spec.array_message import Limits
-from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS
+from gossamer.spec.constants import RULES_OPTIONS_MAX, RULES_WORDS, Element
 
 if TYPE_CHECKING:
     from gossamer.rules import Plan, Program
@@ -60,6 +60,7 @@ def misplanned(experiment: Setup) -> Iterator[Finding]:
         return
     from gossamer.rules import RulesError
     from gossamer.rules._checking.packing import mispacked
+    from gossamer.rules.errors import NOTHING_TO_FALSIFY
 
     yield from unmet_requirements(experiment)
     peers_max = experiment.plan().peers_max
@@ -71,6 +72,9 @@ def misplanned(experiment: Setup) -> Iterator[Finding]:
             if limits and limits.most_bytes > most_bytes:
                 what = f"{program.name} can pack {limits.most_bytes:,} bytes, but a message holds only {most_bytes:,}"
                 yield (name, TAGS[name]), what, "send shorter arrays, or raise link.mtu_bytes"
+            has_floats = any(bound.element == Element.FLOAT and bound.rank for bound in plan.arrays)
+            if plan.arrays and not has_floats and experiment.faults.liars and experiment.faults.lie != "none":
+                yield ("faults", "lie"), *NOTHING_TO_FALSIFY
         except RulesError as error:
             problems = list(error.problems)
         for problem in problems:

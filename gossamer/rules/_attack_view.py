@@ -138,6 +138,11 @@ class AttackView:
         self.field = self._true.field
         self.shared = observed.shared
 
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name != "field" and "shared" in vars(self):
+            raise AttributeError(f"`view.{name}` cannot be assigned, only `view.field`; return the forged message")
+        vars(self)[name] = value
+
     @cached_property
     def message(self) -> Arrays:
         """What the liar would have sent if it were honest."""

@@ -12,13 +12,15 @@ The victim takes the place of the server in the first two papers, so its honest 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from statistics import NormalDist
 from typing import Final
 
 import numpy as np
 
+from gossamer.errors import RunError
 from gossamer.rules._attack_view import Arrays, AttackView, each_array
+from gossamer.spec.array_message import Array, is_falsifiable
 from gossamer.spec.nn import F32
 
 __all__ = ["alie", "gaussian", "ipm", "isolation", "sign_flipping"]
@@ -81,25 +83,39 @@ def gaussian(view: AttackView, sigma: float = 30.0) -> Arrays:
 
 
 def _forged(view: AttackView, key: object, forge: Callable[[list[F32], F32 | None], F32 | None], fewest: int) -> Arrays:
-    """Return the liar's message, with `forge(honest, own)` for each array of floats whose shape all senders share.
+    """Return the liar's message, with `forge(honest, own)` for each array of floats. Raises RunError.
 
     If the victim hears fewer than `fewest` honest nodes, all honest nodes count. Liars with the same `key` send the
-    same values, which are computed once.
+    same model, which is computed once.
     """
     true = each_array(view.message)
-    key = key, view.victim, view.position, *(one.shape for one in true)
+    key = key, view.victim, view.position, view.liar if view._true.covered is None else None
     if key not in view.shared:
         messages = list(map(each_array, view._messages(is_of_all=len(view.heard_from) < fewest)))
-        found: list[F32 | None] = [None] * len(true)
-        for at, array in enumerate(true):
-            honest = [message[at] for message in messages]
-            own = None if view.own is None else each_array(view.own)[at]
-            is_alike = all(one is None or one.shape == array.shape for one in (*honest, own))
-            if array.dtype.kind == "f" and array.ndim and is_alike and len(honest) >= fewest:
-                found[at] = forge(honest, own)
-        view.shared[key] = found
+        own = None if view.own is None else each_array(view.own)
+        if unlike := _unlike(true, [*messages, own or true]):
+            what = f"the shipped attacks combine the floats at each position of all messages, but {unlike}"
+            raise RunError(what, "faults.attack", "write an attack of your own for these messages")
+        view.shared[key] = [
+            forge([message[at] for message in messages], own[at] if own else None)
+            if is_falsifiable(array) and len(messages) >= fewest
+            else None
+            for at, array in enumerate(true)
+        ]
     arrays = tuple(one if false is None else false.copy() for one, false in zip(true, view.shared[key], strict=True))
     return arrays if isinstance(view.message, tuple) else arrays[0]
+
+
+def _unlike(true: Sequence[Array], others: list[Sequence[Array]]) -> str | None:
+    """Say why a position may mean something else in each message."""
+    if not any(map(is_falsifiable, true)):
+        return "these have no array of floats"
+    if any([one.shape for one in other] != [one.shape for one in true] for other in others):
+        return "their arrays differ in shape between senders"
+    for at, array in enumerate(true):
+        if array.ndim and not is_falsifiable(array) and any((other[at] != array).any() for other in others):
+            return f"their array {at}, which may hold indices, differs between senders"
+    return None
 
 
 def _sum(arrays: Iterable[F32]) -> F32:

@@ -109,3 +109,10 @@ def _with_subject(what: str, source: str) -> str:
 
 def _characters(line: str, offset: int) -> int:
     return len(line.encode()[:offset].decode(errors="replace"))
+
+
+# What is wrong, and the fix, if a liar's message of a class's own arrays would stay true.
+NOTHING_TO_FALSIFY: Final = (
+    "falsifies arrays of floats, but the class packs a message without any",
+    "write a faults.attack for these messages, or let the class lie where `self.lies` is true",
+)

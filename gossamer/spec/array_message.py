@@ -31,6 +31,11 @@ def element_of(array: Array) -> Element:
     return {"f": Element.FLOAT, "b": Element.BOOL}.get(array.dtype.kind, Element.WHOLE)
 
 
+def is_falsifiable(array: Array) -> bool:
+    """Tell whether lies and the shipped attacks change an array: it holds floats, and is not a single number."""
+    return array.dtype.kind == "f" and array.ndim > 0
+
+
 class Bound(NamedTuple):
     """What one array of a class's messages can be. `low` and `high` limit whole numbers."""
 

@@ -5,6 +5,8 @@ import pytest
 
 import gossamer as gs
 from gossamer import rules
+from gossamer.spec.array_message import Bound
+from gossamer.spec.constants import Element
 from tests.emu.conftest import chain  # noqa: F401
 from tests.messages import mentions
 from tests.rules.small_runs import ENGINES, rule, tables, weights_of
@@ -261,6 +263,8 @@ def test_buffers_are_sized_by_the_bounds(tmp_path):
         ("self.pack(1.0, self.w, 1)", "self.w = self.message(0)", ("a, b = self.message(0)",)),
         ("self.pack(1.0, self.w, 1)", "a, b, c = self.message(0)", ("2 names",)),
         ("self.pack(1.0, self.w, 1)", "a = self.message(0)[2]", ("below 2",)),
+        ("self.pack(self.w, self.w)", "pass", ("weight field",)),
+        ("self.pack(0.5, self.w > 0)", "a, b = self.message(0)", ("one array", "weight field")),
         ("self.pack(1.0, [1.0, 2.0])", "pass", ("np.array",)),
         ("self.pack(1.0, np.zeros(self.next()))", "pass", ("bound",)),
         (
@@ -313,3 +317,55 @@ def test_a_message_that_cannot_be_sent_stops_the_run_with_its_cause(packed, word
     if words == "largest_part":
         result = run(tmp_path, text + "\n    def largest_part(self):\n        return 20001\n", engine=engine)
         assert result.metrics["messages_merged"].sum() == 16
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("ending", ["", AS_DRAFT], ids=["translated", "draft"])
+def test_a_lie_that_would_change_nothing_is_refused(ending, engine, tmp_path):
+    text = """
+class Mine(Rules):
+    def share(self):
+        self.pack(1.0, np.abs(self.w).mean(), self.w > 0)
+        self.send_all()
+
+    def merge(self):
+        for m in range(self.messages):
+            scale, signs = self.message(m)
+            self.w += 0.1 * np.where(signs, scale, -scale)
+"""
+    with pytest.raises(gs.GossamerError, match=r"faults\.lie: falsifies arrays of floats"):
+        run(tmp_path, text + ending, engine=engine, faults={"liars": 1})
+    honest = run(tmp_path, text + ending, engine=engine, faults={"liars": 1, "lie": "none"})
+    assert honest.metrics["messages_merged"].all()
+
+
+def test_a_draft_without_a_weight_field_is_told_so(tmp_path):
+    text = "\nclass Mine(Rules):\n    def share(self):\n        self.pack(self.w, self.w)\n"
+    with pytest.raises(gs.GossamerError, match="weight field"):
+        run(tmp_path, text + AS_DRAFT)
+
+
+def test_whole_numbers_are_packed_from_where_they_lie(tmp_path):
+    text = """
+class Mine(Rules):
+    counts = kept(u32, 0, 1000)
+
+    def helper(self):
+        return self.counts
+
+    def share(self):
+        counts = self.helper()
+        self.pack(1.0, counts, self.counts)
+        self.send_all()
+
+    def merge(self):
+        pass
+"""
+    program = translated(tmp_path, text)
+    plan = program.plan({}, nodes=4, peers=2, parameters=PARAMETERS, rounds=4)
+    assert plan.temporary_bytes == 4 * 1000  # the helper's result
+
+
+def test_whole_numbers_must_keep_to_both_ends_of_their_bound():
+    bound = Bound(Element.WHOLE, 1, 4, 0, 4, 0, 0, low=-1, high=7)
+    assert [bound.allows(np.array(one)) for one in ([-1, 7], [-2, 7], [-1, 8])] == [True, False, False]

@@ -227,21 +227,42 @@ class Arrays(Rules):
 """
 
 
-def with_arrays(folder):
-    (folder / "arrays.py").write_text(ARRAYS)
+def with_arrays(folder, *replaced):
+    (folder / "arrays.py").write_text(ARRAYS.replace(*replaced) if replaced else ARRAYS)
     return "arrays.py:Arrays"
 
 
-def test_a_shipped_attack_forges_the_arrays_of_floats_that_are_alike(tmp_path):
-    trace = attacked(tmp_path, "sign_flipping", name=with_arrays(tmp_path))
+def test_a_shipped_attack_forges_each_array_of_floats(tmp_path):
+    trace = attacked(tmp_path, "sign_flipping", name=with_arrays(tmp_path, "min(1 + self.node, 8)", "4"))
     x = trace.step(trace.x[0])
     for node in HONEST:
         received = x.copy()
         received[LIARS] = sign_flipping(x, node)
         heard = senders(node, range(8))
         assert_close(trace.x[1, node, :6], x[node, :6] + 0.1 * received[heard, :6].sum(axis=0))
-        rest = sum(sum(range(n + 1)) + x[n, : n + 1].sum() + max(0, n - 1) + 0.5 + n for n in heard)
+        rest = sum(6 + received[n, :4].sum() + 2 + 0.5 + n for n in heard)
         assert_close(trace.x[1, node, 6], x[node, 6] + 0.01 * rest)
+
+
+@pytest.mark.parametrize(
+    ("replaced", "words"),
+    [
+        ((), ("differ in shape",)),
+        (("min(1 + self.node, 8))", "3) + self.node"), ("array 1", "indices")),
+        (("self.w[:6].reshape(2, 3).copy(), some, self.w[some]", "np.eye(2, 3) > 0, some, some"), ("no array",)),
+    ],
+)
+def test_a_shipped_attack_refuses_messages_whose_positions_do_not_match(replaced, words, tmp_path):
+    with pytest.raises(RunError) as error:
+        attacked(tmp_path, "gaussian", name=with_arrays(tmp_path, *replaced))
+    assert str(error.value).startswith("faults.attack: ")
+    assert mentions(str(error.value), *words, "of your own")
+
+
+@pytest.mark.parametrize("name", ["message", "feild"])
+def test_an_attack_can_assign_only_the_field(name, tmp_path):
+    with pytest.raises(RunError, match=rf"view\.{name}.*cannot be assigned"):
+        attacked(tmp_path, own_attack(tmp_path, f"    view.{name} = -view.message"))
 
 
 def test_both_engines_agree_on_forged_arrays_of_other_lengths(tmp_path):
@@ -268,7 +289,7 @@ def test_both_engines_agree_on_forged_arrays_of_other_lengths(tmp_path):
         ("a, b, c, d", ("tuple of 5",)),
         ("a, b + 0.5, c, d, e", ("array 1", "int64")),
         ("a.ravel(), b, c, d, e", ("1 dimensions", "array 0", "2")),
-        ("a, b, np.zeros(99), d, e", ("[99]", "beyond")),
+        ("a, b, np.zeros(99), d, e", ("[99]", "outside")),
     ],
 )
 def test_wrong_arrays_are_named(result, words, tmp_path):

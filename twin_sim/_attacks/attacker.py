@@ -58,6 +58,8 @@ class Attacker:
         except MemoryError:
             raise
         except (Exception, SystemExit) as error:
+            if isinstance(error, RunError) and error.where == "faults.attack":  # A shipped attack has refused.
+                raise
             raise self._failure(view, f"failed with {in_words(error)}", error) from error
         try:
             return None if result is None else self._checked(result, view.field, true)
@@ -90,7 +92,7 @@ class Attacker:
         if not self._settings.rules.arrays.allows(arrays, len(encoded.payload)):
             shapes = ", ".join(str(list(array.shape)) for array in arrays)
             raise ValueError(
-                f"returned arrays of the shapes {shapes}, beyond the lengths or numbers that the class packs"
+                f"returned arrays of the shapes {shapes}, outside the lengths or numbers that the class packs"
             )
         return Content(float(field), encoded.arrays, None, encoded)
 

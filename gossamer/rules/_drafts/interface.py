@@ -16,11 +16,11 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.errors import GossamerError
-from gossamer.rules._reading.messages import HOW_TO_READ
+from gossamer.rules._reading.messages import FIELD_FIRST, HOW_TO_READ
 from gossamer.rules._table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
 from gossamer.rules.author import F32, Rules
-from gossamer.rules.errors import RulesFaultError
-from gossamer.spec.array_message import DTYPES, element_of
+from gossamer.rules.errors import NOTHING_TO_FALSIFY, RulesFaultError
+from gossamer.spec.array_message import DTYPES, element_of, is_falsifiable
 
 _TYPES: Final[dict[str, Callable[[Any], Any]]] = {"f32": np.float32, "bool": bool}  # Any other is an `int`.
 _RESTRICTED: Final = frozenset().union(*(entry.may for entry in ENTRIES.values()))
@@ -176,6 +176,13 @@ def _pack_arrays(access: Access, field: Any, given: Sequence[Any]) -> int:
     return number
 
 
+def check_falsifiable(arrays: Sequence[NDArray[Any]]) -> None:
+    """Raise InterfaceError if `faults.lie` would leave a message true. Only a run shows what a draft packs."""
+    if not any(map(is_falsifiable, arrays)):
+        what, fix = NOTHING_TO_FALSIFY
+        raise InterfaceError(what, "faults.lie", fix)
+
+
 def _to_send(value: Any) -> NDArray[Any]:
     """Return an array with the type in which it travels."""
     array = np.asarray(value)
@@ -326,6 +333,8 @@ class Interface(Rules):
 
     def pack(self, weight: Any, *arrays: Any) -> int:
         access = access_of(self)
+        if np.size(weight) != 1:
+            raise InterfaceError("the first argument of `pack` is an array", None, FIELD_FIRST)
         if arrays and access.core._state.sends_arrays:
             return _pack_arrays(access, weight, arrays)
         if len(arrays) > 1:

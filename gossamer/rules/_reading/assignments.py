@@ -164,7 +164,9 @@ class Assignments:
         written = n.elts if isinstance(n, ast.Tuple | ast.List) else None
         values = [self._reader.read(item) for item in written] if written else shapes.lengths(self._reader, n)
         if values is None or len(values) != len(targets) or not is_flat:
-            self.refuse(statement, "needs one value for each name", "write a, b = x, y")
+            is_message = isinstance(n, ast.Call) and ast.unparse(n.func) == f"{self._self}.message"
+            fix = f"the message has one array, since {messages.FIELD_FIRST}" if is_message else "write a, b = x, y"
+            self.refuse(statement, "needs one value for each name", fix)
             return ()
         self._typer.translations += 1
         names = {target.id for target in targets if isinstance(target, ast.Name)}

@@ -132,6 +132,8 @@ def _verb(reader: Reader, owner: Owner, n: ast.Call, name: str) -> Expr:
     if n.keywords:
         return typer.wrong(n, "names its arguments", "pass them by position")
     values = [reader.read(argument) for argument in n.args]
+    if name == "pack" and values and is_array(values[0]):
+        return typer.wrong(values[0].at, "is a whole array", messages.FIELD_FIRST)
     if name == "pack" and values and owner.takes_any_arrays:
         return messages.packed(typer, n, values)
     if name == "pack" and len(values) > 2:

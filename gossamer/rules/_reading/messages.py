@@ -16,6 +16,7 @@ from gossamer.rules._tree import Expr
 Contents = tuple[Form, ...]
 
 VECTOR: Final[Contents] = (Form("f32", (False,)),)  # what a message of the model holds
+FIELD_FIRST: Final = "`pack` takes one number as its weight field first, as in self.pack(1.0, a, b)"
 HOW_TO_READ: Final = "write a `merge` that calls `message`, and leave out `read`, `pack_part` and `pack_units`"
 
 

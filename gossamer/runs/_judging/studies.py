@@ -35,6 +35,7 @@ def check_cases(study_name: str, known: Sequence[str], thresholds: Thresholds, c
 
 def check_finished(finished: int, total: int, failures: Sequence[str]) -> Check:
     """Return the check that none of a study's trials has failed."""
+    total = max(total, finished + len(failures))  # Trials that failed while settings were tuned count too.
     message = "\n".join([f"{finished} of {counted(total, 'run')} finished", *failures])
     return Check("finished", not failures, message, finished, total, FAILED_EXIT)
 

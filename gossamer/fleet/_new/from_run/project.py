@@ -157,7 +157,7 @@ def _of_samples(
         notes.append(f"the set {name} has no original units, so boards take its values as they are")
     board = _board_scores(given, form, tests)
     accuracy = board.accuracy
-    write_checks(fleet_file, min(accuracy, run.final_accuracy.mean()) if is_blank else accuracy)
+    write_checks(fleet_file, min(accuracy, np.nanmean(run.final_accuracy)) if is_blank else accuracy)
     description = [
         form.describe(),
         f"{len(classes)} classes: {listed(classes)}",
