@@ -64,7 +64,7 @@ def their_accuracy(job: Job, defence: str, situation: str) -> float:
     head, datasets = job.experiment.experiment, theirs("library.dataset")
 
     def dataset(x: Any, y: Any) -> Any:
-        return datasets.StackedDataSet(torch.tensor(x / 255), torch.tensor(y.astype(np.int16)))
+        return datasets.StackedDataSet(torch.tensor(x / 127.5 - 1), torch.tensor(y.astype(np.int16)))
 
     def batches(dataset: Any, rng_pack: object) -> Iterator[Any]:
         digit = int(dataset.targets[0])  # It is also the number of our node that has it.
