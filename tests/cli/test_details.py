@@ -170,5 +170,6 @@ def test_a_run_suggests_only_what_can_follow(monkeypatch, tmp_path, platform, on
     monkeypatch.setattr("gossamer.cli._next_step.IS_WINDOWS", platform == "win32")
     request = SimpleNamespace(on=on, experiment=Path("e.toml"), overrides=("a.b=1",))
     experiment = SimpleNamespace(experiment=SimpleNamespace(pace=pace.split()[0]), virtual_only=pace.split()[1:])
+    experiment.faults = SimpleNamespace(has_attack=False)
     run = SimpleNamespace(experiment=experiment, folder=Path("out"), untranslated=())
     assert after_run(request, run) == f"gossamer {expected}"

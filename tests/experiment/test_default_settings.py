@@ -71,8 +71,8 @@ def test_a_stronger_attack_is_not_removed_unless_a_limit_is_set(engine, tmp_path
         return gs.run(tables, out=tmp_path / name, engine=engine, show=False)
 
     undefended, limited = run("undefended"), run("limited", max_norm=1000)
-    assert undefended.final_score.mean() < 0.4 and not undefended.columns["messages_rejected"].any()
-    assert limited.final_score.mean() > 0.8 and limited.columns["messages_rejected"].sum() == 5 * 6
+    assert undefended.final_score[undefended.honest].mean() < 0.4 and not undefended.columns["messages_rejected"].any()
+    assert limited.final_score[limited.honest].mean() > 0.8 and limited.columns["messages_rejected"].sum() == 5 * 6
 
 
 def test_a_fleet_keeps_its_limit_and_its_frames():
