@@ -11,9 +11,9 @@ from gossamer._util.files import write_together
 from gossamer._util.outputs import check_outputs
 from gossamer.cli._check import prepare, print_groups
 from gossamer.codegen._output import is_generated
-from gossamer.native import rules_sources, rules_text
+from gossamer.native import rules_text
 from gossamer.runs._profiles import write_module_files
-from gossamer.runs.bench import check_ram, ram_parts
+from gossamer.runs.bench import bare_metal_node, check_ram, ram_parts
 from gossamer.spec.constants import LAYERS_MAX
 from gossamer.toolchain._built_files import is_built
 from gossamer.toolchain._modules import module_file_names
@@ -65,7 +65,7 @@ def build_board(experiment: Path, overrides: Sequence[str], out: Path) -> dict[s
 
     check_outputs([out / f"gossamer-s3{end}" for end in (".elf", ".bin", "-flash.bin")], is_built)
     job = prepare(experiment, overrides)
-    image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    image = bare_metal_node(job)
     parts = ram_parts(job, image)
     rows: list[tuple[str, int, str | None]] = [
         ("text", image.text_bytes, "code"),

@@ -214,10 +214,9 @@ def _key_of_flashed(job: Job) -> bytes:
 
 def check_fits(job: Job) -> None:
     """Raise ToolchainError for an experiment whose nodes do not fit a board."""
-    from gossamer.native import rules_sources
     from gossamer.toolchain import esp32s3
 
-    image = esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    image = bare_metal_node(job)
     check_ram(job, image, ram_parts(job, image))
     esp32s3.check_experiment(image, job.image)
 
@@ -294,6 +293,23 @@ def ram_parts(job: Job, image: Image) -> dict[str, int]:
     }
 
 
+def bare_metal_node(job: Job) -> Image:
+    """Build the bare-metal firmware, which loads the rules' tables into RAM. Raises ToolchainError."""
+    from gossamer.native import rules_sources
+    from gossamer.toolchain import ToolchainError, esp32s3
+
+    try:
+        return esp32s3.build_node(job.experiment.hil.clock_mhz, rules=rules_sources(job))
+    except ToolchainError as error:
+        if "the largest symbols" in error.what and (table_bytes := rules_memory(job.experiment).table_bytes):
+            raise ToolchainError(error.what, job.experiment.experiment.name, _tables_in_flash(table_bytes)) from error
+        raise
+
+
+def _tables_in_flash(table_bytes: int) -> str:
+    return f"use --target esp_idf, which keeps the {table_bytes:,} bytes of the rules' tables in flash"
+
+
 def check_ram(job: Job, image: Image, parts: Mapping[str, int]) -> None:
     """Raise ToolchainError where the parts of a node's memory are more than the ESP32-S3 has."""
     from gossamer.toolchain import ToolchainError
@@ -305,5 +321,5 @@ def check_ram(job: Job, image: Image, parts: Mapping[str, int]) -> None:
         if job.placements:
             mend = "the bare firmware has no PSRAM or samples in flash; use real boards, --target esp_idf or --on emu"
         if (table_bytes := rules_memory(job.experiment).table_bytes) >= missing:
-            mend += f"; or use --target esp_idf, which keeps the {table_bytes:,} bytes of the rules' tables in flash"
+            mend += f"; or {_tables_in_flash(table_bytes)}"
         raise ToolchainError(what, job.experiment.experiment.name, mend + temporaries_hint(job.experiment, missing))

@@ -3,7 +3,9 @@
 
 #include "bench.h"
 
-#define BYTES 65536u
+#ifndef BYTES
+#define BYTES 4096u
+#endif
 
 static gs_rules_node_t node;
 static uint32_t kept[BYTES / 4], scratch[BYTES / 4];

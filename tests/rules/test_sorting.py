@@ -53,7 +53,7 @@ def compiled(tmp_path_factory):
     folders = [tmp_path_factory.mktemp("sorting") for _ in EXPRESSIONS]
     programs = [load(rule(folder, TEXT.format(text))) for folder, text in zip(folders, EXPRESSIONS, strict=True)]
     assert "gs_rules_positions(" in c_source(programs[1], None)
-    return Native(programs, folders[0], ["-O1"])
+    return Native(programs, folders[0], ["-O1", "-DBYTES=65536u"])
 
 
 @pytest.mark.parametrize("text", EXPRESSIONS)

@@ -221,7 +221,8 @@ static inline uint32_t gs_rules_prefilter(const gs_rules_sorting_t *sorting, uin
     uint32_t found = 0;
     for (uint32_t i = 0; i < count; ++i) {
         indices[found] = i;
-        found += greatest ? !(keys[i] < threshold) : keys[i] <= threshold; /* NaN is the greatest. */
+        const bool is_taken = greatest ? !(keys[i] < threshold) : keys[i] <= threshold; /* NaN is the greatest. */
+        found += is_taken;
     }
     return found;
 }
