@@ -53,6 +53,7 @@ CHANGED: Options = {
     **{"drop": 0.1, "sampled": 3, "top": 1, "search_rounds": 2, "fragments": 4, "copies": 1},
     **{"suspects": 2, "radius": 0.01, "keep": 2, "bound": 0.01, "noise": 0.5, "by_success": True, "reshuffle": False},
     **{"pieces": 3, "gain": 0.6, "fade": 0.5, "percent": 50, "trigger": 1e6, "probes": 1, "lam": 0.5},
+    "side": 1,  # It only sizes buffers, so any value either is refused, as this one, or gives the same weights.
 }
 # Gossamer fills these in, except `frames`, which changes the traffic even where it leaves the weights alone.
 NOT_TRIED = {"name", "hash", "everybody", "asks", "fifo", "frames"}

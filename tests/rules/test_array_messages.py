@@ -369,3 +369,12 @@ class Mine(Rules):
 def test_whole_numbers_must_keep_to_both_ends_of_their_bound():
     bound = Bound(Element.WHOLE, 1, 4, 0, 4, 0, 0, low=-1, high=7)
     assert [bound.allows(np.array(one)) for one in ([-1, 7], [-2, 7], [-1, 8])] == [True, False, False]
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("chain")
+def test_listed_liars_falsify_the_same_arrays_on_emulated_nodes(tmp_path):
+    faults = {"liars": [0, 3], "lie": "noise"}
+    simulated, emulated = (weights_of(run(tmp_path, SPARSE, on=on, faults=faults)) for on in ("sim", "emu"))
+    np.testing.assert_array_equal(emulated, simulated)
+    assert (weights_of(run(tmp_path, SPARSE, faults=faults | {"liars": [1, 2]})) != simulated).any()
