@@ -280,7 +280,7 @@ def test_all_places_have_the_same_bits(sections: dict[str, Any]) -> None:
 def test_a_run_on_changing_graphs_is_resumed_to_the_same_bits(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(driving, "SAVE_EVERY_S", 0.0)
     experiment = {**BASE, **CHANGING, "policy": {"name": "push.py:Push"}}
-    with pytest.raises(gs.GossamerError, match="round 3: ZeroDivisionError"):
+    with pytest.raises(ZeroDivisionError):
         gs.run(experiment, engine=engine, out="cut", show=False, callback=lambda view: {"x": 1 / (view.round - 3)})
     resumed = gs.run(experiment, engine=engine, out="cut", show=False, resume=True)
     assert (resumed.weights() == run(**experiment).weights()).all()

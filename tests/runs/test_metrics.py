@@ -263,7 +263,7 @@ def test_regression_is_measured_and_predicted_in_its_own_units() -> None:
 @pytest.mark.long
 def test_every_place_has_the_same_columns_also_when_resumed() -> None:
     experiment = {**BASE, "metrics": {"built_in": ALL}}
-    with pytest.raises(gs.GossamerError, match="ZeroDivisionError"):
+    with pytest.raises(ZeroDivisionError):
         gs.run(experiment, "host", out="cut", show=False, callback=lambda view: 1 / (view.round - 3) and None)
     reference, resumed = run(**experiment), gs.run(experiment, "host", out="cut", show=False, resume=True)
     for other in (run(engine="native", **experiment), resumed):

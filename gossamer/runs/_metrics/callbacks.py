@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import wraps
 from typing import Any, Final
 
 import numpy as np
@@ -19,28 +20,38 @@ _MEND: Final = "correct the callback, then continue a run with --resume (resume=
 
 
 def load_callback(section: MetricsSection) -> Callback | None:
-    """Run the file that `metrics.callback` names, and return its function. Raises RunError."""
+    """Run the file that `metrics.callback` names, and return its function. Both raise RunError if they fail."""
     if section.callback is None:
         return None
     if not section.may_run:
         mend = f"if you trust it, name it yourself: --set metrics.callback={section.callback}"
         raise RunError("a run's folder does not run Python files by itself", "metrics.callback", mend)
-    return load_function(*split(section.callback), section.code, "callback")
+    function = load_function(*split(section.callback), section.code, "callback")
+
+    @wraps(function)
+    def naming_failures(view: Evaluation) -> Any:
+        try:
+            return function(view)
+        except MemoryError:
+            raise
+        except (Exception, SystemExit) as error:
+            file, line = definition(function)
+            what = f"the callback failed in round {view.round}: {in_words(error)}"
+            raise RunError(what, line_in(file, error) or f"{file}:{line}", _MEND) from error
+
+    return naming_failures
 
 
 def call(callback: Callback, view: Evaluation) -> dict[str, Values]:
-    """Return what a callback makes of an evaluation, [N] by name. Raises RunError."""
-    file, line = definition(callback)
-    try:
-        results = callback(view)
-    except MemoryError:
-        raise
-    except (Exception, SystemExit) as error:
-        what = f"the callback failed in round {view.round}: {in_words(error)}"
-        raise RunError(what, line_in(file, error) or f"{file}:{line}", _MEND) from error
+    """Return a callback's columns for an evaluation, [N] by name.
+
+    Raises: RunError if it returns something else. Its own exceptions pass, since a caller may stop a run with them.
+    """
+    results = callback(view)
     try:
         return _columns(results, len(view.present), view.experiment.network.objective.metric.name)
     except ValueError as error:
+        file, line = definition(callback)
         raise RunError(f"the callback returned {error}", f"{file}:{line}", _MEND) from None
 
 
