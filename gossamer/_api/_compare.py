@@ -5,8 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import cast
 
+from gossamer._api.runs import as_run
 from gossamer._results.comparison import Comparison
-from gossamer.record import Run, read_run
+from gossamer.record import Run
 from gossamer.runs.porting import compare_runs
 
 
@@ -41,5 +42,5 @@ def compare(first: Run | Path | str, second: Run | Path | str, *others: Run | Pa
 
     A translated class is held against its Python draft within a tolerance. Raises GossamerError.
     """
-    runs = [run if isinstance(run, Run) else read_run(Path(run)) for run in (first, second, *others)]
+    runs = [as_run(run) for run in (first, second, *others)]
     return Comparisons(compare_runs(runs))

@@ -20,7 +20,8 @@ from gossamer.experiment import Experiment
 from gossamer.models._frameworks import keras
 from gossamer.models._frameworks.torch_export import TorchModel, as_array, is_exportable
 from gossamer.record import Run
-from gossamer.runs.watching import Terminal
+from gossamer.runs.trials import run_folder_of
+from gossamer.runs.watching import Terminal, Watcher
 
 if TYPE_CHECKING:  # the compiler is imported when it is used, so that `gossamer.run` does not wait for it
     from gossamer._exporting.common import Listener, Written
@@ -116,7 +117,7 @@ def export(
     from gossamer._exporting.options import checked
 
     if isinstance(source, str | os.PathLike):
-        source = Path(source)
+        source = run_folder_of(Path(source), Watcher())
     kind = _kind_of(source)
     given = checked(kind, {"name": name, "target": target, "check": check, **options})
     lines: list[str] = []

@@ -20,7 +20,7 @@ from gossamer._study._outputs import check_outputs
 from gossamer._util.files import write_changed
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import as_toml_line
-from gossamer.experiment._public_rows import PRIVATE_OPTIONS
+from gossamer.experiment._public_rows import ARRAYS_PREFIX, PRIVATE_OPTIONS
 from gossamer.record import GIVEN
 from gossamer.runs.cores import shared_folder
 
@@ -40,7 +40,7 @@ def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple
         if not isinstance(given, list | tuple) or not all(isinstance(table, Mapping) for table in given):
             raise ExperimentError([Problem("", key, "is not a list of mappings", 'give [{"name": "a", "set": ...}]')])
     with shared_folder() as (name, _):
-        scratch = Path(name).resolve()
+        scratch = Path(name, ARRAYS_PREFIX).resolve()
         try:
             base = _Draft.of(head["experiment"], scratch / "base")
             drafts = [

@@ -7,10 +7,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from gossamer._api._study import StudyResult
+from gossamer._api.runs import as_run
 from gossamer.errors import GossamerError
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import judge_fleet_study
-from gossamer.record import Run, read_run
+from gossamer.record import Run
 from gossamer.runs._judging.newer import naming_newer_run
 from gossamer.runs._judging.runs import judge_run
 from gossamer.runs._judging.studies import judge_study
@@ -63,7 +64,7 @@ def judge(
         max_bytes=max_bytes,
         max_seconds=max_seconds,
         max_joules=max_joules,
-        equal_to=None if equal_to is None else _as_run(equal_to),
+        equal_to=None if equal_to is None else as_run(equal_to),
         max_lost=max_lost,
         max_restarts=max_restarts,
         min_found=min_found,
@@ -80,13 +81,9 @@ def judge(
     if isinstance(result, Run):
         return judge_run(result, thresholds)
     if isinstance(result, str | Path):
-        return naming_newer_run(judge_run(_as_run(result), thresholds), Path(result))
+        return naming_newer_run(judge_run(as_run(result), thresholds), Path(result))
     if not hasattr(result, "scores"):
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
     from gossamer.fleet._trial.judging import judge_fleet
 
     return judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))
-
-
-def _as_run(run: Run | str | Path) -> Run:
-    return run if isinstance(run, Run) else read_run(Path(run))

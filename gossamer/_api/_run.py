@@ -8,10 +8,11 @@ from typing import Any, Literal
 
 from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
 from gossamer._api._watch import choose
+from gossamer._api.runs import as_run
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
-from gossamer.record import Run, read_run
+from gossamer.record import Run
 from gossamer.rules._drafts.live import with_live_classes
 from gossamer.runs._judging.runs import check_against_simulator
 from gossamer.runs._metrics.built_in import Callback
@@ -99,5 +100,5 @@ def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experim
 
 
 def load(folder: str | Path) -> Run:
-    """Open a run folder, even if the run is unfinished. Raises GossamerError."""
-    return read_run(Path(folder))
+    """Open a run folder, even if the run is unfinished, or a trial of a study. Raises GossamerError."""
+    return as_run(folder)

@@ -23,16 +23,21 @@ from gossamer._study import (
     table_rows,
     warnings_of,
 )
+from gossamer._study._results import curve_rows
+from gossamer._study.trial_names import chosen_trial, run_folder
 from gossamer._util.table import Table
-from gossamer.errors import GossamerError
+from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
+from gossamer.runs.trials import open_trial
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
+    from gossamer.record import Run
 
-@dataclass(frozen=True)
+
+@dataclass(frozen=True, repr=False)
 class StudyResult:
     """The results of a study. Printing it shows the summary."""
 
@@ -62,6 +67,29 @@ class StudyResult:
         if isinstance(self.ending, FleetEnding):
             return Table.of(self.ending.rows())
         return Table.of(table_rows(self.ending.found, self.ending.study.target))
+
+    @property
+    def curves(self) -> Table:
+        """The learning curves with one row per trial and round, as in `curves.csv`. A fleet has none."""
+        return Table.of(curve_rows(self._of_experiments("curves").found))
+
+    def run(self, case: str, seed: int, situation: str | Mapping[str, Any] | None = None, *, show: bool = False) -> Run:
+        """Open a trial as an ordinary run, with its nodes, weights and report.
+
+        The first call simulates the trial from the study's copies of its inputs into the subfolder `runs`, and checks
+        every node's weights after every round against the stored CRCs. If the study has several, `situation` is a key
+        of `ranking`, or has the values of the situation's columns in `table`, such as `{"link.loss": 0.2}`. `show`
+        shows the progress. Raises GossamerError.
+        """
+        ending = self._of_experiments("runs")
+        trial = chosen_trial(ending.study, case, seed, situation)
+        folder = run_folder(ending.folder, trial)
+        assert ending.study.recipes is not None
+        run = open_trial(folder, ending.study.recipes.by_name[folder.name], choose(show), is_trusted=True)
+        if run.rounds != trial.experiment.experiment.rounds:
+            fix = "move this folder, and open the trial again"
+            raise RunError(f"has been continued to {run.rounds} rounds, so it is no longer the trial", str(folder), fix)
+        return run
 
     @property
     def ranking(self) -> dict[str, list[Rank]]:
@@ -96,23 +124,25 @@ class StudyResult:
         It is as wide as a column of a paper, and needs the extra `figures`. If there are several, `situation` is a
         key of `ranking`. Raises GossamerError.
         """
-        ending = self._of_experiments()
+        ending = self._of_experiments("figures")
         return study_figure(ending.study, ending.found, ending.references, situation, x)
 
     def latex(self) -> str:
         """Return the ranking as a LaTeX `tabular`, as in `ranking.tex`. Raises GossamerError for a fleet."""
-        ending = self._of_experiments()
+        ending = self._of_experiments("LaTeX")
         return latex_table(ending.study, ending.found, ending.references)
 
-    def _of_experiments(self) -> StudyEnding:
+    def _of_experiments(self, what: str) -> StudyEnding:
         if isinstance(self.ending, FleetEnding):
-            raise GossamerError("a study of a fleet has no figures or LaTeX", str(self.folder), "use its `table`")
+            raise GossamerError(f"a study of a fleet has no {what}", str(self.folder), "use its `table`")
         return self.ending
 
     def __str__(self) -> str:
         if isinstance(self.ending, FleetEnding):
             return self.ending.summary()
         return summary(self.ending.study, self.ending.found, self.ending.references)
+
+    __repr__ = __str__
 
     def _repr_html_(self) -> str:
         from gossamer.report import framed

@@ -15,6 +15,7 @@ from typing import Any
 from gossamer._study._copies import copy_files, draft_inputs, in_mirror, with_copied_code
 from gossamer._study._tables import FLEET_FIGURES, Case, StudyFile, read_study_file
 from gossamer._study._text import in_line
+from gossamer._study.recipes import Recipes
 from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (
@@ -169,6 +170,7 @@ class Study:
     metric: Metric = ACCURACY  # of all trials
     references: bool = True  # Whether they are wanted.
     validation: tuple[Trial, ...] = ()  # The candidates among the trials once more, scored on validation samples.
+    recipes: Recipes | None = field(default=None, compare=False, repr=False)  # from which its trials are opened
     begun_ns: int = field(default_factory=time.time_ns, compare=False)
 
 

@@ -286,6 +286,10 @@ class Cache:
                     found.add(path.stem)
         return found
 
+    def paths(self, trial: Trial) -> list[Path]:
+        """List the files that may have a trial's result, in the order in which they count."""
+        return [*(self._folder / f"{digest}.npz" for digest in trial.digests), *self._earlier_paths(trial)]
+
     def load(self, trial: Trial) -> Outcome | None:
         """Return what was found before; None if nothing was, or it cannot be it, or it was corrected since.
 
@@ -299,7 +303,7 @@ class Cache:
                 if any(sha256_of(Path(name)) != sha256 for name, sha256 in arrays.get("opened", ())):
                     return None
                 revision = revision_of(arrays)
-                extra = {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
+                extra = _stored_extra(arrays)
                 later = {name: arrays.get(name) for name in _OPTIONAL}
                 later |= {"noted": tuple(map(str, arrays.get("noted", ())))}
                 later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
@@ -356,6 +360,20 @@ class Cache:
         return self._folder / f"{trial.digest}.npz"
 
 
+def stored_columns(path: Path) -> tuple[NDArray[np.uint32], dict[str, Values]]:
+    """Return the CRCs of the weights and the extra columns in a trial's file, each [R, N]. Raises RunError."""
+    try:
+        with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
+            check_format(arrays.get("format"), _FORMAT, path)
+            return arrays["weights_crc"], _stored_extra(arrays)
+    except _UNREADABLE as error:
+        raise RunError("is damaged", str(path), "repeat the study, which runs this trial again") from error
+
+
+def _stored_extra(arrays: Mapping[str, Any]) -> dict[str, Values]:
+    return {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
+
+
 def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:
     """Return the tidy table as CSV, one row a trial: the same bytes whenever the study is run again."""
     return as_csv(table_rows(found, target))
@@ -377,6 +395,11 @@ def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> 
 
 def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
     """Return the learning curves as CSV, one row a trial and round."""
+    return as_csv(curve_rows(found))
+
+
+def curve_rows(found: Sequence[tuple[Trial, Outcome]]) -> list[Mapping[str, Any]]:
+    """Return the rows of that table."""
     rows: list[Mapping[str, Any]] = []
     names = extra_names(found)
     for trial, outcome in found:
@@ -395,7 +418,7 @@ def curves(found: Sequence[tuple[Trial, Outcome]]) -> str:
         }
         for number in range(len(loss)):
             rows.append({**keys, "round": number, **{name: float(values[number]) for name, values in columns.items()}})
-    return as_csv(rows)
+    return rows
 
 
 def moments(found: Sequence[tuple[Trial, Outcome]]) -> str | None:

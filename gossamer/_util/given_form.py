@@ -28,7 +28,7 @@ class GivenForm:
     def beside(cls, data_file: Path) -> GivenForm | None:
         """Read the form of a data file that was written from Python; None for any other. Raises RunError."""
         path = data_file.with_name(FORM_FILE)
-        if data_file.name != "data.npz" or data_file.parent.name != "given" or not path.is_file():
+        if data_file.name != "data.npz" or "given" not in data_file.parts or not path.is_file():
             return None
         try:
             return cls(**json.loads(path.read_bytes()))

@@ -33,14 +33,8 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
     """
     folder = folder.resolve()
     copies: dict[Path, Path] = {}
-    names_further_files = experiment.data.kind in (*BOX_FORMATS, "fleet")
     for section in PATHS:
-        if section != "data" or not (names_further_files or experiment.train.is_private):
-            outside = [path for path in _paths(experiment, section) if not path.is_relative_to(folder)]
-            copies |= _copy_if_small(outside, folder / GIVEN / section)
-    for weights in map(Path, experiment.model.files.values()):
-        if weights in copies:
-            copy_scaling(weights, copies[weights])
+        copies |= copy_small_files(experiment, section, folder / GIVEN / section, folder)
     places = []
 
     def relative(name: str) -> str:
@@ -54,6 +48,20 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
 
     kept = with_files(experiment.kept_in(folder), relative)
     return kept, all(place.is_relative_to(folder) for place in places)
+
+
+def copy_small_files(experiment: Experiment, section: str, target: Path, kept: Path) -> dict[Path, Path]:
+    """Copy the files of a section of `PATHS` that do not lie in the folder `kept`; return the copy of each.
+
+    Raises: OSError.
+    """
+    names_further_files = experiment.data.kind in (*BOX_FORMATS, "fleet")
+    if section == "data" and (names_further_files or experiment.train.is_private):
+        return {}
+    copies = _copy_if_small([path for path in _paths(experiment, section) if not path.is_relative_to(kept)], target)
+    for weights in copies if section == "model" else ():
+        copy_scaling(weights, copies[weights])
+    return copies
 
 
 def _paths(experiment: Experiment, section: str) -> Iterator[Path]:

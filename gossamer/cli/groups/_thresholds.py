@@ -7,6 +7,8 @@ from typing import Annotated, Any
 
 import typer
 
+from gossamer.cli.trial_arguments import opened
+
 
 def _limit(help_: str) -> Any:
     return typer.Option(min=0, help=help_, show_default=False)
@@ -48,6 +50,7 @@ EqualTo = Annotated[
     typer.Option(
         metavar="RUN",
         help="Exit with code 4 unless the result is identical to this run, or within the tolerance of a draft.",
+        callback=opened,
         show_default=False,
     ),
 ]

@@ -18,6 +18,7 @@ from gossamer.cli._options import (
     Precision,
     Target,
 )
+from gossamer.cli.trial_arguments import opened
 
 Node = Annotated[
     str | None,
@@ -38,6 +39,7 @@ def codegen(
             metavar="MODEL|RUN|EXPERIMENT.toml",
             help="A .tflite model (also as a C array), an .onnx model, a Keras model (.keras, .h5), a tree ensemble"
             " (.joblib, or a file saved by XGBoost or LightGBM), a run folder, or an experiment file.",
+            callback=opened,
             show_default=False,
         ),
     ] = None,

@@ -10,6 +10,7 @@ import typer
 from gossamer.cli._options import (
     PARTED_EXIT,
     Figures,
+    Folder,
     Folders,
     Jobs,
     Json,
@@ -30,6 +31,7 @@ from gossamer.cli.groups._thresholds import (
     MinFound,
     TargetScore,
 )
+from gossamer.cli.trial_arguments import list_trials, opened
 
 StudyOut = Annotated[
     Path | None,
@@ -73,7 +75,7 @@ def compare(
 
 
 def replay(
-    run: Annotated[Path, typer.Argument(metavar="RUN", help="The run folder.", show_default=False)],
+    run: Folder,
     set_: Overrides = None,
     seeds: Seeds = None,
 ) -> None:
@@ -100,10 +102,16 @@ def report(
         ),
     ] = None,
 ) -> None:
-    """Write a self-contained HTML report on one or more runs."""
+    """Write a self-contained HTML report on one or more runs.
+
+    Given the folder of a study, it lists the trials, which all commands take in place of a run.
+    """
     from gossamer.cli._compare import report_runs
 
-    report_runs(runs, out)
+    if len(runs) == 1 and out is None and (runs[0] / "table.csv").is_file() and not (runs[0] / "run.json").exists():
+        list_trials(runs[0])
+    else:
+        report_runs(runs, out)
 
 
 def live(
@@ -114,6 +122,7 @@ def live(
             help="A run folder, a study file, or the output folder of `fleet try` or `fleet watch`. It can be running"
             " or finished.",
             show_default=False,
+            callback=opened,
         ),
     ],
     port: Annotated[int, typer.Option(min=0, max=65535, help="TCP port of the page [default: a free port].")] = 0,
@@ -141,7 +150,7 @@ def track(
 
 
 def logs(
-    run: Annotated[Path, typer.Argument(metavar="RUN", help="The run folder.", show_default=False)],
+    run: Folder,
     node: Annotated[int | None, typer.Option(help="Show only this node.", show_default=False)] = None,
 ) -> None:
     """Print a run's node logs and events in time order."""

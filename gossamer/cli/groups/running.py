@@ -39,6 +39,7 @@ from gossamer.cli.groups._thresholds import (
     StopAtTarget,
     TargetScore,
 )
+from gossamer.cli.trial_arguments import opened
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest
@@ -73,6 +74,7 @@ def new(
             help="For arduino: your tables or recordings (CSV, or Edge Impulse's exports), or their folder. A file"
             " with `test` in its name is only tested on. Or the folder of a run, whose model and method the boards"
             " take over. [default: a small example]",
+            callback=opened,
             show_default=False,
         ),
     ] = None,
@@ -190,7 +192,10 @@ def run(
     experiment: Annotated[
         Path,
         typer.Argument(
-            metavar="EXPERIMENT.toml|RUN", help="The experiment file, or a run folder to judge.", show_default=False
+            metavar="EXPERIMENT.toml|RUN",
+            help="The experiment file, or a run folder to judge.",
+            show_default=False,
+            callback=opened,
         ),
     ],
     on: Annotated[

@@ -1,0 +1,105 @@
+"""Make the recipes of a study's trials while its files are still those that the trials read."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Hashable
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from gossamer._results.corrections import REVISION
+from gossamer._study._file import Study, Trial
+from gossamer._study._results import Cache
+from gossamer._study.recipes import COPIES, Recipe, Recipes
+from gossamer._study.trial_names import run_folder, why_not_repeatable
+from gossamer._util.files import named_from
+from gossamer.errors import RunError
+from gossamer.experiment import TAGS, Experiment, names_rules, split
+from gossamer.experiment._kept_files import GIVEN, copy_small_files
+from gossamer.experiment._named_files import PATHS, with_files
+from gossamer.experiment._own_rules import CODE_KEYS, keep_files
+from gossamer.experiment._public_rows import ARRAYS_PREFIX
+
+
+def with_recipes(study: Study, out: Path, cache: Cache) -> Study:
+    """Return the study with its `recipes`. Nothing is written to its folder yet. Raises RunError."""
+    trials = (*study.trials, *study.validation)
+    keeper = _Keeper(out.resolve(), cache, any(trial.experiment.train.is_private for trial in trials))
+    try:
+        by_name = {run_folder(out, trial).name: keeper.recipe(trial) for trial in trials}
+    except OSError as error:
+        raise RunError(f"cannot be copied for the study: {error.strerror}", str(error.filename or out)) from error
+    return replace(study, recipes=Recipes(by_name, keeper.files))
+
+
+class _Keeper:
+    """Copy the inputs that a run would copy, each once for all trials."""
+
+    def __init__(self, out: Path, cache: Cache, is_private: bool) -> None:
+        self.files: dict[str, bytes] = {}
+        self._out, self._cache, self._is_private = out, cache, is_private
+        self._copies: dict[Hashable, dict[Path, Path]] = {}
+
+    def recipe(self, trial: Trial) -> Recipe:
+        results = [named_from(self._out, path.resolve()) for path in self._cache.paths(trial)]
+        experiment = trial.experiment.resolved()
+        if refusal := why_not_repeatable(trial) or self._private_samples(experiment):
+            return Recipe(results, {}, REVISION, refusal)
+        copies: dict[Path, Path] = {}
+        for section in PATHS:
+            copies |= self._inputs(experiment, section)
+        names = []
+
+        def relative(path: str) -> str:
+            names.append(named_from(self._out, copies.get(Path(path), Path(path))))
+            return names[-1]
+
+        tables = with_files(experiment, relative, with_code=False).written_values()
+        for section, key in CODE_KEYS.items():
+            if names_rules(source := tables.get(section, {}).get(key)):
+                file, member = split(source)
+                kept = file.name if section == "metrics" else relative(str(self._code(experiment, section, file)))
+                tables[section][key] = f"{kept}:{member}"
+        is_whole = not any(name.startswith("../") for name in names)
+        return Recipe(results, tables, REVISION, origin=None if is_whole else self._out.as_posix())
+
+    def _private_samples(self, experiment: Experiment) -> str | None:
+        """Say so if a run would need, or would store, samples that the study's folder must not contain."""
+        if not self._is_private or not experiment.data.files:
+            return None
+        if ARRAYS_PREFIX in experiment.data.files[0]:
+            return "a study with private training does not store samples that were given in Python"
+        if experiment.train.is_private:
+            return None
+        return "its run would store samples in the folder of a study with private training"
+
+    def _inputs(self, experiment: Experiment, section: str) -> dict[Path, Path]:
+        options: Any = getattr(experiment, section)
+        key = (section, *(getattr(options, name) for name in PATHS[section]))
+        if key not in self._copies:
+            with TemporaryDirectory(prefix="gossamer-") as scratch:
+                copies = copy_small_files(experiment, section, Path(scratch), self._out / GIVEN)
+                self._copies[key] = self._take(Path(scratch), copies)
+        return self._copies[key]
+
+    def _code(self, experiment: Experiment, name: str, file: Path) -> Path:
+        section: Any = getattr(experiment, name)
+        key = (name, file, section.hash if name in TAGS else section.attack_hash)
+        if key not in self._copies:
+            with TemporaryDirectory(prefix="gossamer-") as scratch:
+                keep_files({name: section}, Path(scratch))
+                # Such code may open the files beside it. It runs in its place, and its hash refuses any change.
+                stays = any(b"__file__" in path.read_bytes() for path in Path(scratch).rglob("*.py"))
+                self._copies[key] = {} if stays else self._take(Path(scratch), {file: Path(scratch, file.name)})
+        return self._copies[key].get(file, file)
+
+    def _take(self, scratch: Path, copies: dict[Path, Path]) -> dict[Path, Path]:
+        """Take over the files of a folder, and return where the `copies` among them will be."""
+        paths = sorted(path.relative_to(scratch).as_posix() for path in scratch.rglob("*") if path.is_file())
+        contents = {path: (scratch / path).read_bytes() for path in paths}
+        digests = [(path, hashlib.sha256(content).hexdigest()) for path, content in contents.items()]
+        folder = hashlib.sha256(repr(digests).encode()).hexdigest()[:12]
+        self.files |= {f"{folder}/{path}": content for path, content in contents.items()}
+        return {path: self._out / COPIES / folder / copy.relative_to(scratch) for path, copy in copies.items()}

@@ -1,0 +1,55 @@
+"""Name the run folder in which a trial opens, and tell which trials cannot be opened."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from gossamer._study._file import Options, Study, Trial
+from gossamer._study.recipes import RUNS
+from gossamer.errors import GossamerError
+from gossamer.experiment import as_toml
+from gossamer.experiment._named_files import with_files
+
+_NAME_LETTERS: Final = 48
+_LISTED: Final = 12
+
+
+def run_folder(out: Path, trial: Trial) -> Path:
+    """Return the run folder of a trial in a study's folder. It exists only once the trial has been opened."""
+    kind = "validation " * (trial.experiment.data.score_on == "validation")
+    words = re.sub(r"[^A-Za-z0-9]+", "-", f"{kind}{trial.tuned_case or trial.case} {trial.where}")[:_NAME_LETTERS]
+    # The digest leaves out the options that change only the modelled cost.
+    values = with_files(trial.experiment, lambda path: Path(path).name).values()
+    mark = hashlib.sha256(f"{trial.digest}{as_toml(values)}".encode()).hexdigest()[:8]
+    return out / RUNS / f"{words.strip('-') or 'trial'}-seed{trial.seed}-{mark}"
+
+
+def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | None) -> Trial:
+    """Find a trial. Its situation need not be named if it is the only one. Raises GossamerError."""
+    trials = list(study.trials)
+    if situation is None and len({trial.where for trial in trials}) == 1:
+        situation = trials[0].where
+    elif isinstance(situation, Mapping):
+        situation = next((trial.where for trial in trials if trial.situation == situation), str(situation))
+    for what, attribute, wanted in ("case", "case", case), ("situation", "where", situation), ("seed", "seed", seed):
+        choices = list(dict.fromkeys(getattr(trial, attribute) for trial in trials))
+        if wanted not in choices:
+            fix = f"choose one of {', '.join(map(repr, choices[:_LISTED]))}{', ...' if choices[_LISTED:] else ''}"
+            problem = f"has several {what}s" if wanted is None else f"has no {what} {wanted!r}"
+            raise GossamerError(problem, study.name, fix)
+        trials = [trial for trial in trials if getattr(trial, attribute) == wanted]
+    return trials[0]
+
+
+def why_not_repeatable(trial: Trial) -> str | None:
+    """Say why a simulation cannot give a trial's bits again, or return None if it can."""
+    experiment = trial.experiment
+    if experiment.train.is_private and not experiment.train.dp_repeatable:
+        return "its noise was secret, and is not stored"
+    if trial.place != "sim" and experiment.experiment.pace == "free":
+        return f"its nodes ran free on {trial.place}, whose timing is not stored"
+    return None

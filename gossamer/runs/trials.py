@@ -1,0 +1,159 @@
+"""Open a study's trial as an ordinary run: simulate it again, and check it against the CRCs that the study stored."""
+
+from __future__ import annotations
+
+import copy
+import json
+import shutil
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer._results.extra_columns import Values
+from gossamer._results.recorded import EXPERIMENT, RUN, read_info
+from gossamer._study._results import stored_columns
+from gossamer._study.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
+from gossamer.errors import RunError
+from gossamer.experiment import as_toml_line, dump, names_rules, split
+from gossamer.experiment._named_files import PATHS
+from gossamer.experiment._own_rules import CODE_KEYS
+from gossamer.experiment._public_rows import PUBLIC_ROWS
+from gossamer.experiment._rules_needs import metrics_of
+from gossamer.record import Run, is_run, read_run
+from gossamer.runs._metrics.built_in import BUILT_IN
+from gossamer.runs._metrics.view import Evaluation
+from gossamer.runs.running import RunRequest, run_experiment
+from gossamer.runs.watching import Watcher
+
+
+def run_folder_of(path: Path, watcher: Watcher) -> Path:
+    """Return the run folder of the trial that a path names, which is made if need be, or any other path as it is.
+
+    A trial is named by that folder, or by the file of its result. No Python file of the study's folder runs, unless
+    the user trusts it. Raises: GossamerError.
+    """
+    out = path.absolute().parent.parent
+    if not (out / COPIES).is_dir():
+        if path.suffix == ".npz" and path.absolute().parent.name == "trials" and path.is_file():
+            raise RunError("is a trial whose inputs were not kept", str(path), REPEAT)
+        return path
+    if path.absolute().parent.name == RUNS:
+        name = path.name
+    elif path.suffix == ".npz" and path.is_file() and (found := _name_of_result(path.resolve(), out)):
+        name, path = found, (path.parent.parent if len(path.parts) > 1 else out) / RUNS / found
+    else:
+        return path
+    if (recipe := next((own[name] for own in stored_recipes(out) if name in own), None)) is not None:
+        open_trial(path, recipe, watcher, is_trusted=False)
+    return path
+
+
+def _name_of_result(path: Path, out: Path) -> str | None:
+    for recipes in stored_recipes(out):
+        names = [name for name, recipe in recipes.items() if any(path.name in file for file in recipe.results)]
+        if len(names) > 1:
+            fix = f"name one of {', '.join(str(out / RUNS / name) for name in names)}"
+            raise RunError(f"is the result of {len(names)} trials", str(path), fix)
+        if names:
+            return names[0]
+    return None
+
+
+def trial_folders(out: Path) -> list[Path]:
+    """List the run folders of the trials that have a result in a study's folder, as it last ran. Raises RunError."""
+    recipes = next(stored_recipes(out), {})
+    return [out / RUNS / name for name, recipe in recipes.items() if _result_file(recipe, out) and not recipe.refusal]
+
+
+def _result_file(recipe: Recipe, out: Path) -> Path | None:
+    return next((out / name for name in recipe.results if (out / name).is_file()), None)
+
+
+def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bool) -> Run:
+    """Return the run in a trial's folder, after simulating what it lacks. Raises GossamerError."""
+    out = folder.resolve().parents[1]
+    if recipe.refusal is not None:
+        raise RunError(
+            f"cannot be opened, because {recipe.refusal}", str(folder), "the study's tables have its results"
+        )
+    if (result := _result_file(recipe, out)) is None:
+        raise RunError("is a trial without a result", str(folder), REPEAT)
+    crcs, extra = stored_columns(result)
+    is_new = not is_run(folder)
+    info = {} if is_new else read_info(folder)
+    if is_new or (not info["finished"] and info.get("rounds", 0) <= len(crcs)):
+        request = RunRequest(Path(), (), "sim", "auto", folder, not is_new, None)
+        if "callback" in recipe.tables.get("metrics", {}):
+            request = replace(request, callback=_StoredColumns(extra))
+        run = _simulate(_tables(recipe, out), request, watcher, is_trusted)
+    else:
+        run = read_run(folder)
+    if (difference := _difference(run.columns["weights_crc"], crcs)) is None:
+        return run
+    if not is_new:
+        fix = "delete or move this folder, and open the trial again"
+        raise RunError(f"is not the study's trial, since {difference}", str(folder), fix)
+    shutil.rmtree(folder)
+    fix = f"a file that it reads has changed, or this version corrects its result; {REPEAT}"
+    raise RunError(f"does not repeat the study's trial, since {difference}", str(folder), fix)
+
+
+def _tables(recipe: Recipe, out: Path) -> dict[str, dict[str, Any]]:
+    """Return a recipe's experiment with absolute paths, and without its callback."""
+
+    def found(name: Any) -> Any:
+        if isinstance(name, list | tuple):
+            return list(map(found, name))
+        places = [Path(folder, name).resolve() for folder in (out, recipe.origin or out)]
+        return str(next(filter(Path.exists, places), places[0]))
+
+    tables = copy.deepcopy(recipe.tables)
+    tables.get("metrics", {}).pop("callback", None)
+    for section, table in tables.items():
+        table |= {key: found(table[key]) for key in PATHS.get(section, ()) if table.get(key) is not None}
+        if names_rules(source := table.get(CODE_KEYS.get(section, ""))):
+            file, member = split(source)
+            table[CODE_KEYS[section]] = f"{found(file)}:{member}"
+    return tables
+
+
+def _simulate(tables: dict[str, dict[str, Any]], request: RunRequest, watcher: Watcher, is_trusted: bool) -> Run:
+    sources = {f"{section}.{key}": tables.get(section, {}).get(key) for section, key in CODE_KEYS.items()}
+    # The experiment is read like that of a run's folder, so it runs only the files that an override names again.
+    named = [f"{key}={as_toml_line(source)}" for key, source in sources.items() if is_trusted and names_rules(source)]
+    with TemporaryDirectory(prefix="gossamer-") as scratch:
+        file = Path(scratch, EXPERIMENT)
+        file.write_text(dump(tables), "utf-8")
+        file.with_name(RUN).write_text(json.dumps({"privacy": {PUBLIC_ROWS: True}}), "utf-8")  # The study checked them.
+        ending = run_experiment(replace(request, experiment=file, overrides=tuple(named)), watcher)
+    if not ending.finished:
+        raise KeyboardInterrupt(f"interrupted; open the trial again to continue: {ending.folder}")
+    return ending.read()
+
+
+def _difference(found: NDArray[Any], stored: NDArray[Any]) -> str | None:
+    """Say where two tables of CRCs [R, N] first differ. The user may have added rounds to the run."""
+    if found[: len(stored)].shape != stored.shape:
+        return f"it has {len(found)} rounds of {found.shape[1]} nodes"
+    rounds, nodes = np.nonzero(found[: len(stored)] != stored)
+    return f"node {nodes[0]} has other weights after round {rounds[0]}" if len(rounds) else None
+
+
+class _StoredColumns:
+    """Stand in for the study's callback, which may have effects of its own, with the columns that it returned."""
+
+    def __init__(self, extra: Mapping[str, Values]) -> None:
+        self._extra = extra
+        self._names: list[str] | None = None
+
+    def __call__(self, view: Evaluation) -> dict[str, Values]:
+        if self._names is None:
+            experiment = view.experiment
+            computed = {name for metric in experiment.metrics.built_in or () for name in BUILT_IN[metric](view) or ()}
+            self._names = [name for name in self._extra if name not in computed | metrics_of(experiment).keys()]
+        return {name: self._extra[name][view.round] for name in self._names}
