@@ -40,6 +40,7 @@ _TOUCHING = 10  # tenths of a unit between curves that hide each other
 _DASH = 80  # tenths
 _LOG_SPAN = 20.0  # a log axis where the greatest is this many times the least
 _FAR = 10.0  # A reference's error is left out if it is this many times the greatest of the curves.
+_DRAWN_CHART, _DRAWN_LEAST = 360, 120  # points that all lines are drawn with, and one; the pointer reads every point
 _LABEL_ROOM = 14  # The height that the label of a reference takes.
 
 
@@ -55,6 +56,7 @@ class Series:
     greatest: NDArray[np.float64]
     low: NDArray[np.float64]  # 10th percentile
     high: NDArray[np.float64]  # 90th percentile
+    step: int = 1  # Only one of this many measured rounds was kept.
 
     @classmethod
     def of(cls, name: str, color: int, values: NDArray[np.float64], points: int) -> Series:
@@ -65,7 +67,9 @@ class Series:
     def of_spread(cls, name: str, color: int, spreads: NDArray[np.float64], points: int) -> Series:
         """Keep at most `points` rounds of what `spread` returned."""
         x = measured_rounds(spreads, points)
-        return cls(name, color, x, *spreads.T.take(x, axis=1))
+        mean, least, greatest, low, high = spreads.T.take(x, axis=1)
+        step = thinning_step(np.count_nonzero(~np.isnan(spreads[:, 0])), points)
+        return cls(name, color, x, mean, least, greatest, low, high, step)
 
 
 def spread(values: NDArray[np.float64]) -> NDArray[np.float64]:
@@ -82,11 +86,17 @@ def spread(values: NDArray[np.float64]) -> NDArray[np.float64]:
 
 def measured_rounds(spreads: NDArray[np.float64], most: int) -> NDArray[np.int64]:
     """Return rounds that have a value, evenly from the first to the last."""
-    measured = (~np.isnan(spreads[:, 0])).nonzero()[0]
-    if len(measured) <= most:
-        return measured
-    step = math.ceil((len(measured) - 1) / max(most - 1, 1))  # whole, so that points stay while a run grows
-    return np.concatenate([measured[:-1:step], measured[-1:]])[:most]
+    return thinned((~np.isnan(spreads[:, 0])).nonzero()[0], most)
+
+
+def thinned(rounds: NDArray[np.int64], most: int) -> NDArray[np.int64]:
+    """Return at most `most` of some rounds, evenly from the first to the last."""
+    return np.concatenate([rounds[: -1 : thinning_step(len(rounds), most)], rounds[-1:]])[:most]
+
+
+def thinning_step(count: int, most: int) -> int:
+    """Return the step by which `thinned` goes. It is whole, so that points stay while a run grows."""
+    return 1 if count <= most else math.ceil((count - 1) / max(most - 1, 1))
 
 
 def _plain(values: Any) -> Any:
@@ -162,18 +172,21 @@ def chart(
     `references` are scores, as in `Run.references`, which are drawn as level lines.
     """
     drawn = [s for s in series if len(s.x)]
+    if axis == "round" and (step := max((s.step for s in drawn), default=1)) > 1:
+        note += f" Only 1 in {step} rounds is shown."
     head = f'<h3>{escape(title)}</h3><p class="note">{escape(note)}</p>'
     if not drawn:
         return f'<figure class="card">{head}<p class="empty">Not measured in this run.</p></figure>'
     x = _x_axis(min(s.x[0].item() for s in drawn), max(s.x[-1].item() for s in drawn), whole=show_x is None)
-    least, greatest = min(float(s.least.min()) for s in drawn), max(float(s.greatest.max()) for s in drawn)
+    least = min(float(np.minimum(s.least, s.mean).min()) for s in drawn)
+    greatest = max(float(np.maximum(s.greatest, s.mean).max()) for s in drawn)
     levels = references or {}
     # The constant answer is drawn only where it fits: it would squeeze the curves of a good run.
     trained = [score for name, score in levels.items() if name != "constant" and (share or score < _FAR * greatest)]
     least, greatest = min([least, *trained]), max([greatest, *trained])
     y = _share_axis(least, greatest) if share else _y_axis(least, greatest, log)
     grid = _grid(x, y, show, axis, show_x or (lambda value: str(int(value))))
-    curves = _curves(drawn, [tenths(x(s.x), y([s.mean, s.least, s.greatest, s.low, s.high])) for s in drawn], steps)
+    curves = _curves(drawn, [_places(s, x, y, max(_DRAWN_LEAST, _DRAWN_CHART // len(drawn))) for s in drawn], steps)
     cursor = f'<line class="cursor" y1="{_TOP}" y2="{_HEIGHT - _BOTTOM}"/>'
     data = {
         "left": _LEFT,
@@ -300,6 +313,13 @@ def _reference_lines(references: Mapping[str, float], y: Axis, show: Callable[[f
     return "".join(shapes)
 
 
+def _places(s: Series, x: Axis, y: Axis, most: int) -> NDArray[np.int32]:
+    """Return where a series is drawn, [SPREAD, points, 2]. A band that reaches beyond the axis is cut off."""
+    kept = thinned(np.arange(len(s.x)), most)
+    values = np.array([s.mean, s.least, s.greatest, s.low, s.high])[:, kept]
+    return tenths(x(s.x[kept]), y(values.clip(y.first, y.last)))
+
+
 def _curves(series: Sequence[Series], places: Sequence[NDArray[np.int32]], steps: bool) -> str:
     """Draw bands and means from `places`, each [SPREAD, points, 2].
 
@@ -357,7 +377,7 @@ def _line(color: int, places: NDArray[np.int32], turn: int, turns: int, is_repea
     return f'<polyline {style} points="{points(places)}"/>{end}'
 
 
-@lru_cache(256)
+@lru_cache(1024)
 def _texts(piece: bytes, show: Callable[[float], str]) -> str:
     """Write points, with tabs between them. Of a live page's pieces only the last is new."""
     numbers = _POINT.iter_unpack(piece)

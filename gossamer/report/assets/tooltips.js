@@ -40,9 +40,12 @@ function explore(plot, {stops, start, stopAt, describe}) {
     delete svg.dataset.at;
   }
 
-  svg.addEventListener('pointermove', event => {
+  function point(event) {
     show(stopAt(new DOMPoint(event.clientX, event.clientY).matrixTransform(svg.getScreenCTM().inverse())));
-  });
+  }
+
+  svg.addEventListener('pointerdown', point);
+  svg.addEventListener('pointermove', point);
   svg.addEventListener('keydown', event => {
     const step = keySteps[event.key];
     if (!step || event.altKey || event.ctrlKey) return;
@@ -50,7 +53,10 @@ function explore(plot, {stops, start, stopAt, describe}) {
     show(stops[Math.max(0, Math.min(nearestIndex(stops, chosen()) + step, stops.length - 1))]);
   });
   svg.addEventListener('focus', () => show(chosen()));
-  svg.addEventListener('pointerleave', hide);
+  svg.addEventListener('pointerleave', event => {
+    if (event.pointerType !== 'touch') hide();  // a finger leaves as soon as it is lifted
+  });
+  svg.addEventListener('pointercancel', hide);
   svg.addEventListener('blur', hide);
   if (svg.dataset.at) show(chosen());
 }
@@ -58,16 +64,18 @@ function explore(plot, {stops, start, stopAt, describe}) {
 function attachChart(figure) {
   const data = JSON.parse(figure.querySelector('script').textContent);
   const scale = (data.right - data.left) / (data.last - data.first);
-  const longest = data.series.reduce((a, b) => b.x.length > a.x.length ? b : a);
+  const stops = [...new Set(data.series.flatMap(series => series.x))].sort((a, b) => a - b);
 
   function describe(stop, cursor) {
     const x = data.left + (stop - data.first) * scale;
     cursor.setAttribute('x1', x);
     cursor.setAttribute('x2', x);
-    const lines = [element('b', `${data.axis} ${longest.at ? longest.at[longest.x.indexOf(stop)] : stop}`)];
+    const owner = data.series.find(series => series.x.includes(stop));
+    const lines = [element('b', `${data.axis} ${owner.at ? owner.at[owner.x.indexOf(stop)] : stop}`)];
     for (const series of data.series) {
-      const i = nearestIndex(series.x, stop);
-      if (series.x[i] !== stop && !series.at) continue;  // this run has no value in that round
+      // Between two points of bytes, time or energy, a line has what it had reached by then. Past its end it has nothing.
+      const i = series.x.findLastIndex(x => x <= stop);
+      if (i < 0 || stop > series.x.at(-1) || (series.x[i] !== stop && !series.at)) continue;
       const swatch = element('i');
       swatch.className = 'c' + series.color;
       const name = data.series.length > 1 ? series.name + ': ' : '';
@@ -77,7 +85,7 @@ function attachChart(figure) {
   }
 
   const stopAt = point => data.first + (point.x - data.left) / scale;
-  explore(figure.querySelector('.plot'), {stops: longest.x, start: data.last, stopAt, describe});
+  explore(figure.querySelector('.plot'), {stops, start: data.last, stopAt, describe});
 }
 
 function attachGraph(plot) {
