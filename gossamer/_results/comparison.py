@@ -10,7 +10,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._results.recorded import Recorded, different_keys
+from gossamer._results.recorded import Recorded, different_keys, read_events
+from gossamer._results.stopping import early_end
 
 _TOLERANCE: Final = 0.01
 PORT_TOLERANCE: Final = (
@@ -105,18 +106,14 @@ class Comparison:
 
     @property
     def rounds(self) -> int:
-        """The number of rounds that both runs have."""
+        """The number of rounds that both runs have, or 0 if they have different nodes or layers."""
         return len(self.equal)
 
     @property
     def caveat(self) -> str | None:
         """A sentence that says so if a run is unfinished or the runs differ in length; otherwise None."""
         first, second = self.first, self.second
-        facts = [
-            f"{run.folder} was interrupted after {run.progress()} rounds, or is still running"
-            for run in (first, second)
-            if not run.is_finished and not run.of_fleet
-        ]
+        facts = [_unfinished(run) for run in (first, second) if not run.is_finished and not run.of_fleet]
         if first.rounds != second.rounds:
             facts.append(
                 f"{first.folder} and {second.folder} differ in length: {first.rounds} and {second.rounds} rounds"
@@ -126,7 +123,7 @@ class Comparison:
     @property
     def scored_rounds(self) -> int:
         """The number of rounds after which the scores are compared. With a `caveat`, both runs tested in the last."""
-        return _scored_rounds(self.first, self.second, self.rounds)
+        return _scored_rounds(self.first, self.second, min(self.first.rounds, self.second.rounds))
 
     @property
     def equal_rounds(self) -> int:
@@ -162,7 +159,8 @@ class Comparison:
     @property
     def bytes_difference(self) -> int:
         """The bytes sent in the second run minus those sent in the first, in the rounds that both have."""
-        first, second = (int(run.columns["bytes_sent"][: self.rounds].sum()) for run in (self.first, self.second))
+        rounds = min(self.first.rounds, self.second.rounds)
+        first, second = (int(run.columns["bytes_sent"][:rounds].sum()) for run in (self.first, self.second))
         return second - first
 
 
@@ -176,6 +174,12 @@ def mean(values: NDArray[np.float64]) -> float:
     """Return the mean of what is a number, else NaN."""
     known = values[~np.isnan(values)]
     return float(known.mean()) if known.size else float("nan")
+
+
+def _unfinished(run: Recorded) -> str:
+    if end := early_end(run, read_events(run.folder)):
+        return f"{run.folder} {end.text}"
+    return f"{run.folder} was interrupted after {run.progress()} rounds, or is still running"
 
 
 def _last_round(run: Recorded) -> Recorded:

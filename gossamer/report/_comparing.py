@@ -9,21 +9,22 @@ from itertools import groupby
 from gossamer._results.comparison import Comparison
 from gossamer._util.text import counted
 from gossamer.report._assets import COLORS
-from gossamer.report._numbers import option_text, score_change, score_changes, tolerance_text
+from gossamer.report._numbers import changes, option_text, score_change, tolerance_text, why_no_weights
 from gossamer.report._ports import port_text
+from gossamer.report.chosen_options import chosen_differences
 
 
 def run_mark(name: str, number: int) -> str:
     """Return a run's name after a square in the colour of its lines."""
-    return f'<span class="c{number % COLORS}">&#9632;</span> {escape(name)}'
+    return f'<span class="label"><span class="c{number % COLORS}">&#9632;</span> {escape(name)}</span>'
 
 
 def differing_options(names: Sequence[str], comparisons: Sequence[Comparison]) -> str:
-    """List the options in which any run differs from the first, with each run's value."""
+    """List the chosen options in which any run differs from the first, with each run's value."""
     if not any(comparison.keys for comparison in comparisons):
         return ""
     rows = []
-    for key in sorted(set().union(*(comparison.keys for comparison in comparisons))):
+    for key in sorted(set().union(*map(chosen_differences, comparisons))):
         own = next(comparison.keys[key][0] for comparison in comparisons if key in comparison.keys)
         values = [own, *(comparison.keys.get(key, (own, own))[1] for comparison in comparisons)]
         cells = "".join(f"<td>{escape(option_text(value))}</td>" for value in values)
@@ -46,38 +47,34 @@ def verdicts(names: Sequence[str], comparisons: Sequence[Comparison]) -> str:
 def _verdict(first: str, second: str, comparison: Comparison) -> tuple[str, str, str]:
     """Return a CSS class, a title and a sentence."""
     metric, rounds = comparison.first.metric, counted(comparison.rounds, "round")
-    apart = f"{second} cannot be compared with {first}: they have no round in common, or different nodes or layers."
+    relative = f"{second} relative to {first}: {changes(comparison)}."
+    agreeing = ("", "They agree") if comparison.caveat is None else (" other", "Incomplete")
     if (free := comparison.free) is not None:
         text = (
             f"Free-running nodes agree if their scores are within {tolerance_text(comparison, free)}. "
-            f"{second} relative to {first}: {score_changes(comparison)}. "
+            f"{relative} "
             f"The largest gap is {score_change(metric, free.farthest)}, in round {free.farthest_round}."
         )
-        return ("", "They agree", text) if free.agrees else (" parts", "They differ", text)
+        return (*agreeing, text) if free.agrees else (" parts", "They differ", text)
     if (port := comparison.port) is not None:
-        text = f"{port_text(comparison, port)}. {second} relative to {first}: {_changes(comparison)}."
+        text = f"{port_text(comparison, port)}. {relative}"
         if port.obstacle is not None:
             return " other", "Not checked", text
-        return ("", "They agree", text) if comparison.agrees else (" parts", "They differ", text)
+        return (*agreeing, text) if comparison.agrees else (" parts", "They differ", text)
     if comparison.agrees:
         nodes = counted(comparison.second.nodes, "node")
-        return "", "Identical", f"{second} and {first} have bit-identical weights on {nodes} over {rounds}."
+        text = f"{second} and {first} have bit-identical weights on {nodes} over {rounds}."
+        if comparison.caveat is None:
+            return "", "Identical", text
+        return " other", "Incomplete", f"{text} {relative}"
+    if not comparison.rounds:
+        why = f"{why_no_weights(comparison).capitalize()}."
+        text = f"{relative} {why}" if comparison.scored_rounds else f"{second} and {first}: {why}"
+        return " other", "Different settings" if comparison.keys else "Not compared", text
     if comparison.keys:
-        text = f"{second} relative to {first}: {_changes(comparison)}." if comparison.rounds else apart
-        return " other", "Different settings", text
-    if comparison.parting is None:
-        return " parts", "They differ", apart
+        return " other", "Different settings", relative
     equal = counted(comparison.equal_rounds, "identical round")
     return " parts", "They differ", f"{second} differs from {first} after {equal}: {comparison.parting}."
-
-
-def _changes(comparison: Comparison) -> str:
-    words = [score_changes(comparison)]
-    if sent := comparison.first.columns["bytes_sent"][: comparison.rounds].sum():
-        words.append(
-            f"bytes sent {100 * comparison.bytes_difference / sent:+.3g} % in {counted(comparison.rounds, 'round')}"
-        )
-    return ", ".join(words)
 
 
 def is_by_bits(comparison: Comparison) -> bool:

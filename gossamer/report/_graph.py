@@ -43,11 +43,14 @@ def graph(tally: Tally, is_away: NDArray[np.bool_], standing_out: Collection[int
     bar = outward * (_LONGEST * sums["bytes_sent"] / max(most, 1))[:, None]
     lost = np.minimum(sums["frames_lost"] / np.maximum(sums["frames_sent"], 1), 1)
     losing, odd = np.flatnonzero(lost), list(standing_out)
+    worst = tally.worst[:1]  # The one that the page's tile names.
     width = min(80, 3200 / run.nodes)
     marks = [
         ("links", 7 if len(links) < _LINKS_DRAWN / 4 else 2, between),
         ("sent", width, lines(foot, foot + bar)),
         ("lost", max(width, 5), lines(foot[losing], foot[losing] + bar[losing] * lost[losing, None])),
+        ("dot worst", max(width, 36) + 50, lines(at[worst], at[worst])),
+        ("dot gap", max(width, 36) + 24, lines(at[worst], at[worst])),
         ("dot", max(width, 14), dots),
         ("dot odd", max(width, 36), lines(at[odd], at[odd])),
         ("dot away", max(width, 36) - 16, lines(at[away], at[away])),
@@ -67,6 +70,7 @@ def graph(tally: Tally, is_away: NDArray[np.bool_], standing_out: Collection[int
     label = f"{counted(run.nodes, noun(run))}, {about}."
     key = [
         f"Bars show bytes sent (up to {size(most)}){', with the lost share in red' * bool(len(losing))}." * bool(most),
+        f"The ring marks the worst {noun(run)}." if worst else "",
         f"Red {noun(run)}s need attention." * bool(odd),
         f"Hollow {noun(run)}s are {absent} ({len(away)})." * bool(len(away)),
     ]

@@ -37,6 +37,12 @@ def card(title: str, note: str, inside: str, kind: str = "") -> str:
     return f'<div class="{f"card {kind}".strip()}"><h3>{title}</h3>{below}{inside}</div>'
 
 
+def notice(title: str, text: str, *, is_bad: bool) -> str:
+    """Return a sentence under a short title, to stand above the results."""
+    kind = "parts" if is_bad else "other"
+    return f'<p class="card verdict {kind}"><b>{escape(title)}</b><span>{escape(text)}</span></p>'
+
+
 def grid(cards: Iterable[str], kind: str = "") -> str:
     """Lay cards out in columns; nothing if all are empty. Those of the kind "lists" fill the width."""
     inside = "".join(cards)

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gossamer._results.logs import last_words
 from gossamer._results.recorded import Recorded
+from gossamer._results.stopping import early_end
 from gossamer.report._each_node import each_node
 from gossamer.report._graph import graph
 from gossamer.report._markup import card, grid
@@ -56,8 +57,7 @@ def ending(run: Recorded, events: list[dict[str, Any]]) -> str:
     """Say how a run has ended; nothing if it may still be going."""
     if run.info.get("finished"):
         return "Finished"
-    has_failed = events and events[-1].get("event") == "failed" and events[-1].get("round", 0) >= run.rounds
-    return "Stopped" if has_failed else ""
+    return "Stopped" if early_end(run, events) else ""
 
 
 def _condition(run: Recorded, events: list[dict[str, Any]]) -> tuple[NDArray[np.bool_], dict[int, list[str]]]:

@@ -38,17 +38,44 @@ def score_change(metric: Metric, difference: float) -> str:
     return f"{text} points" if metric.is_fraction else text
 
 
-def score_changes(comparison: Comparison) -> str:
-    """Say how the scores differ. If the runs end at different points, give their last scores and a common round's."""
-    metric = comparison.first.metric
+def changes(comparison: Comparison) -> str:
+    """Say how scores and bytes differ at the runs' ends, and also in a common round if they end at different ones."""
+    first, second = comparison.first, comparison.second
+    metric = first.metric
     final, common = (
         "not measured" if math.isnan(change) else score_change(metric, change)
         for change in (comparison.final_difference, comparison.score_difference)
     )
+    at_the_ends = f"{metric.label} {final}"
+    if not first.is_fetched and not second.is_fetched:  # A snapshot does not know what was sent.
+        at_the_ends += f" with {_bytes_change(first.bytes_sent, second.bytes_sent)}"
     if comparison.caveat is None:
-        return f"final {metric.label} {common}"
-    last = f"last {metric.label} {final} after {comparison.first.rounds} and {comparison.second.rounds} rounds"
-    return f"{last}, and {common} after {counted(comparison.scored_rounds, 'round')} of both"
+        return f"final {at_the_ends}"
+    text = f"last {at_the_ends}, after {first.rounds} and {second.rounds} rounds"
+    rounds = comparison.scored_rounds
+    if not rounds or rounds == first.rounds == second.rounds:
+        return text
+    sent = (int(run.columns["bytes_sent"][:rounds].sum()) for run in (first, second))
+    return f"{text}; {common} with {_bytes_change(*sent)}, after {counted(rounds, 'round')} of both"
+
+
+def _bytes_change(first: int, second: int) -> str:
+    if first == second:
+        return "the same bytes"
+    share = abs(second - first) / first if first else math.inf
+    direction = "more" if second > first else "fewer"
+    if not first or share < 0.001:
+        return f"{abs(second - first):,} {direction} bytes"
+    if second >= 2 * first:
+        return f"{second / first:,.1f} times the bytes"
+    return f"{percent(share)} {direction} bytes"
+
+
+def why_no_weights(comparison: Comparison) -> str:
+    """Say why the weights of two runs were compared in no round."""
+    if comparison.first.rounds and comparison.second.rounds:
+        return "weights are not compared, because the runs have different nodes or layers"
+    return "the runs have no round in common"
 
 
 def tolerance_text(comparison: Comparison, found: FreeDifference) -> str:
@@ -59,7 +86,7 @@ def tolerance_text(comparison: Comparison, found: FreeDifference) -> str:
 def size(value: float) -> str:
     """Write a number of bytes: 1234567 as 1.23 MB."""
     for unit in ("B", "kB", "MB", "GB"):
-        if abs(value) < 1000 or unit == "GB":
+        if abs(value) < 999.5 or unit == "GB":
             break
         value /= 1000
     return f"{value:.3g} {unit}"

@@ -92,6 +92,7 @@ class Tally:
         known = self.score[~np.isnan(self.score)]
         merit = self.run.metric.merit
         self.ranked = merit(np.sort(merit(known))) if len(known) else np.array([np.nan])  # the worst first
+        self.worst: list[int] = np.flatnonzero(self.score == self.ranked[0]).tolist()  # The nodes with that score.
         self.mean = mean(known)
 
 

@@ -15,9 +15,10 @@ from gossamer._results.recorded import Recorded, place_text
 from gossamer._util.quantities import significant
 from gossamer._util.text import aligned, counted
 from gossamer.experiment import ranges
-from gossamer.report._numbers import score_change, score_changes, tolerance_text
+from gossamer.report._numbers import changes, score_change, tolerance_text, why_no_weights
 from gossamer.report._ports import port_text
 from gossamer.report._stages import stage_lines
+from gossamer.report.chosen_options import chosen_differences
 
 _KEYS_SHOWN = 12
 _NODES_LISTED = 12  # More are written as ranges.
@@ -61,7 +62,8 @@ def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], 
     score = f"{score_heading(runs)} (min .. max)"
     rows = [["run", "place", "rounds", "equal", score, "bytes sent", seconds_heading(runs)]]
     for number, run in enumerate(runs):
-        equal = f"{comparisons[number - 1].equal_rounds} of {comparisons[number - 1].rounds}" if number else "-"
+        found = comparisons[number - 1] if number else None
+        equal = f"{found.equal_rounds} of {found.rounds}" if found and found.rounds else "-"
         rounds = run.progress("/")
         sent, seconds = f"{run.bytes_sent:,}", f"{run.info['seconds']:.1f}"
         rows.append([str(run.folder), place_text(run), rounds, equal, accuracy_text(run), sent, seconds])
@@ -87,8 +89,9 @@ def describe(comparison: Comparison) -> list[str]:
     first, second = comparison.first.folder, comparison.second.folder
     lines = []
     if comparison.keys:
-        shown = list(comparison.keys.items())[:_KEYS_SHOWN]
-        more = len(comparison.keys) - len(shown)
+        keys = chosen_differences(comparison)
+        shown = [(key, comparison.keys[key]) for key in keys[:_KEYS_SHOWN]]
+        more = len(keys) - len(shown)
         lines.append(f"{first} and {second} differ in:")
         lines += [f"    {key}: {_shown(a)} and {_shown(b)}" for key, (a, b) in shown]
         lines += [f"    and {more} more"] if more else []
@@ -96,21 +99,21 @@ def describe(comparison: Comparison) -> list[str]:
         lines += _describe_free(comparison, comparison.free)
     elif comparison.port is not None:
         lines.append(port_text(comparison, comparison.port))
-        lines.append(f"  {score_changes(comparison)}, {_bytes_change(comparison)}")
+        lines.append(f"  {changes(comparison)}")
     elif comparison.agrees:
         lines.append(
             f"{first} = {second}: the same bits in every weight of all {comparison.second.nodes} nodes "
             f"after each of {comparison.rounds} rounds"
         )
     elif comparison.parting is None:
-        lines.append(
-            f"{first} and {second} cannot be compared: they have no round in common, or different nodes or layers"
-        )
+        if comparison.scored_rounds:
+            lines.append(f"  {changes(comparison)}")
+        lines.append(f"{first} and {second}: {why_no_weights(comparison)}")
     else:
         if comparison.equal_rounds or not comparison.keys:  # with other settings, no equal round is no news
             who = "  their weights" if comparison.keys else f"{first} and {second}"
             lines.append(f"{who} differ after {comparison.equal_rounds} equal rounds: {comparison.parting}")
-        lines.append(f"  {score_changes(comparison)}, {_bytes_change(comparison)}")
+        lines.append(f"  {changes(comparison)}")
     if comparison.differences and comparison.free is None and comparison.port is None and not comparison.keys:
         more = len(comparison.differences) - _DIFFERENCES_SHOWN
         lines.append("  other figures differ, too:" if comparison.parting else "  other figures differ:")
@@ -128,23 +131,17 @@ def _describe_free(comparison: Comparison, found: FreeDifference) -> list[str]:
         return [f"{first} and {second} cannot be compared: {why}"]
     verdict = f"{'agree within' if found.agrees else 'differ by more than'} {tolerance_text(comparison, found)}"
     nodes, rounds = comparison.second.nodes, counted(comparison.rounds, "round")
-    scores = f"  {score_changes(comparison)}"
+    scores = f"  {changes(comparison)}"
     if comparison.first.is_fetched or comparison.second.is_fetched:
         return [f"{first} and {second} {verdict}, over {nodes} nodes after their last rounds", scores]
     lines = [
         f"{first} and {second} {verdict}, over {nodes} nodes and {rounds}",
         scores,
         f"  largest difference in round {found.farthest_round}: {score_change(metric, found.farthest)}",
-        f"  {_bytes_change(comparison)}",
     ]
     if any(found.seconds):
         lines.append(f"  the mean node ended after {found.seconds[0]:.2f} s and {found.seconds[1]:.2f} s (0: lockstep)")
     return lines
-
-
-def _bytes_change(comparison: Comparison) -> str:
-    within = "" if comparison.caveat is None else f" in the first {counted(comparison.rounds, 'round')}"
-    return f"bytes {comparison.bytes_difference:+,}{within}"
 
 
 def _shown(value: object) -> str:

@@ -67,7 +67,10 @@ def test_different_lengths_come_first_and_the_run_that_ends_ahead_is_ahead(free,
     assert values["comparisons"][0]["final_difference"] == pytest.approx(0.19)
     page = Path("both.html").read_text("utf-8")
     assert page.index(caveat) < page.index("settings that differ")
-    assert "+19.00 points after 2 and 4 rounds, and -13.70 points after 2 rounds of both" in page
+    # In round 1, one of the two nodes is away: 3,000 + 2 x 3,013 bytes in two rounds, and 6,013 in each later one.
+    for text in (page, printed.err):
+        assert "+19.00 points with 2.3 times the bytes, after 2 and 4 rounds" in text
+        assert "-13.70 points with the same bytes, after 2 rounds of both" in text
     assert "final accuracy -13.70" not in page + printed.err
     assert caveat in Path("both.xml").read_text("utf-8")
     assert gs.judge(gs.load("long"), equal_to="short").failures[0].startswith(caveat)
