@@ -55,7 +55,7 @@ Sections = dict[str, dict[str, Any]]
 
 _FILE: Final = "experiment.toml"
 _SCALING: Final = f"weights{SUFFIX}"  # of a Keras or PyTorch model
-_PATHS: Final = (
+PATH_KEYS: Final = (
     ("data", "file"),
     ("data", "test_file"),
     ("data", "labels_file"),
@@ -66,7 +66,7 @@ _PATHS: Final = (
     ("topology", "path"),
     ("time", "measured"),
 )
-_ARRAYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
+ARRAY_KEYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
 
 
 @dataclass
@@ -158,7 +158,7 @@ def from_here(files: Files, options: Options) -> Options:
     """Make the paths among options absolute if the experiment has no file that they could be relative to."""
     if files.file is not None or not options:
         return options
-    paths = {".".join(key) for key in _PATHS}
+    paths = {".".join(key) for key in PATH_KEYS}
     code = {".".join(key) for key in CODE_KEYS.items()}
     outside = {
         key
@@ -319,7 +319,7 @@ def _as_files(experiment: Given) -> Files:
     head.setdefault("name", "notebook")
     head.setdefault("seed", 1)
     data = files.sections.get("data", {})
-    if _ARRAYS & data.keys():
+    if ARRAY_KEYS & data.keys():
         if "shards" in data:
             head.setdefault("nodes", len(data["shards"]))
         if _is_by_node(data.get("test")):
@@ -335,7 +335,7 @@ def _as_files(experiment: Given) -> Files:
         if isinstance(weights := files.sections.get("model", {}).get(key), np.ndarray):
             files.others[f"{key}.npy"] = _npy(weights.astype(np.float32))
             files.sections["model"][key] = f"{key}.npy"
-    for name, key in _PATHS:
+    for name, key in PATH_KEYS:
         if key in (section := files.sections.get(name, {})):
             section[key] = _absolute(section[key], files.others)
     if callable(files.sections.get("metrics", {}).get("callback")):

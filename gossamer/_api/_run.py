@@ -8,6 +8,7 @@ from typing import Any, Literal
 
 from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
 from gossamer._api._watch import choose
+from gossamer._api.objects import without_objects
 from gossamer._api.runs import as_run
 from gossamer._util.text import counted
 from gossamer.errors import RunError
@@ -61,6 +62,7 @@ def run(
     """
     bench = BenchRequest(tuple(ports), None if boards is None else Path(boards), virtual, flash, wifi, broker, yes)
     bench.check(on)
+    experiment, set = without_objects(experiment, set)
     request = RunRequest(
         experiment=Path(),
         overrides=(),
@@ -94,6 +96,7 @@ def run(
 
 def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experiment:
     """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError."""
+    experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
         return prepare(path, overrides(options, folder), Terminal().warn).experiment.resolved()

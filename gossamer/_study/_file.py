@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import hashlib
-import itertools
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
 from gossamer._study._copies import copy_files, draft_inputs, in_mirror, with_copied_code
-from gossamer._study._tables import FLEET_FIGURES, Case, StudyFile, read_study_file
+from gossamer._study._tables import FLEET_FIGURES, StudyFile, read_study_file
 from gossamer._study._text import in_line
+from gossamer._study.combinations import NAME_COLUMN, Options, combinations, options_line
 from gossamer._study.recipes import Recipes
 from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import ExperimentError, Problem, RunError
@@ -25,7 +25,6 @@ from gossamer.experiment import (
     drains,
     line_of,
     load_experiment,
-    names_rules,
 )
 from gossamer.experiment._defaults import defaults
 from gossamer.experiment._experiment_file import replaces_radio
@@ -36,14 +35,11 @@ from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
 from gossamer.timing._tuned import CYCLE_TABLES
 
-Options = Mapping[str, Any]  # dotted key -> value, as `--set` takes them
-
 # data.sha256 says what is in the files.
 _BITLESS = (("experiment", "name"), ("data", "file"), ("data", "labels_file"), ("data", "test_labels_file"))
 # The hash in the name of a folder with inputs from Python also covers what a case overrides, so it must not count.
 _GIVEN_HASH = re.compile(r"(given[/\\](?:base|case-\d+))-[0-9a-f]{12}")
 _VALIDATED = "data.score_on=validation"
-_NAME_COLUMN = "situation"  # No option has this key, since theirs contain a dot.
 
 
 @dataclass(frozen=True)
@@ -86,12 +82,12 @@ class Trial:
     @property
     def situation_name(self) -> str:
         """The name of its `[[situation]]`; empty if the study has none."""
-        return str(self.situation.get(_NAME_COLUMN, ""))
+        return str(self.situation.get(NAME_COLUMN, ""))
 
     @property
     def grid_line(self) -> str:
         """The values that the study's grid gives its situation; empty if there are none."""
-        return options_line({key: value for key, value in self.situation.items() if key != _NAME_COLUMN})
+        return options_line({key: value for key, value in self.situation.items() if key != NAME_COLUMN})
 
     @cached_property
     def digest(self) -> str:
@@ -174,11 +170,6 @@ class Study:
     begun_ns: int = field(default_factory=time.time_ns, compare=False)
 
 
-def options_line(options: Options) -> str:
-    """Write options as people read them."""
-    return ", ".join(f"{key}={as_toml_line(value)}" for key, value in options.items())
-
-
 def load_study(path: Path, mirror: Path | None = None) -> Study:
     """Read a study file. Its trials carry copies of their code, and those of their other files go into a `mirror`.
 
@@ -253,7 +244,7 @@ def load_trials[T](
     """Load the file of each trial with its overrides. Raises ExperimentError, which names every problem once."""
     trials = []
     problems: list[Problem] = []
-    for drawn in _drawn(path.parent, file, seed_key):
+    for drawn in _drawn(path, file, seed_key):
         try:
             trials.append((drawn, load(drawn.source, drawn.overrides)))
         except ExperimentError as error:
@@ -285,39 +276,25 @@ def _once(problems: list[Problem]) -> list[Problem]:
     return list(seen.values())
 
 
-def _drawn(folder: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
-    """List the trials; their experiments are still to be loaded."""
-    head = file.study
-    cases = file.case or (Case(name=head.name),)
-    situations = [({_NAME_COLUMN: one.name}, one.set) for one in file.situation] or [({}, {})]
-    for (point, shown), (named, common) in itertools.product(_points(file.grid), situations):
-        for case in cases:
-            name, situation = (options_line(shown), named) if point and not file.case else (case.name, named | shown)
-            for candidate, setting in _points(case.grid):
-                for seed in head.seeds:
-                    whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
-                    options = {**whole, **head.set, **case.set, **candidate, **common, **point, seed_key: seed}
-                    overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
-                    source = folder / (case.experiment or head.experiment)
-                    trial = Trial(name, situation, seed, _NOT_LOADED, source, overrides, case.place)
-                    if setting:
-                        label = f"{name}, {options_line(setting)}"
-                        trial = replace(trial, case=label, setting=setting, tuned_case=name)
-                    yield trial
-
-
-def _points(grid: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Options, Options]]:
-    """Yield each combination of a grid, and the same as it is shown. An empty grid has one, which is empty."""
-    axes = [list(zip(values, _shown(values), strict=True)) for values in grid.values()]
-    for pairs in itertools.product(*axes):
-        named = list(zip(grid, pairs, strict=True))
-        yield {key: value for key, (value, _) in named}, {key: shown for key, (_, shown) in named}
-
-
-def _shown(values: Sequence[Any]) -> Sequence[Any]:
-    """Leave out the folders of rule files that have an absolute path, unless only these tell the classes apart."""
-    short = [Path(value).name if names_rules(value) and Path(value).is_absolute() else value for value in values]
-    return values if any(value in short[:number] for number, value in enumerate(short)) else short
+def _drawn(path: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
+    """List the trials; their experiments are still to be loaded. Raises ExperimentError."""
+    variants = {(one.case, one.seed, frozenset(one.objects.items())): one.experiment for one in file.variant}
+    varied = {one.case for one in file.variant}
+    for one in combinations(file):
+        case, source = one.case, one.case.experiment or file.study.experiment
+        if one.objects or case.name in varied:
+            source = variants.get((case.name, one.seed, frozenset(one.objects.items())), "")
+            if not source:
+                what = f"has no experiment for the case '{case.name}' with the seed {one.seed}"
+                raise ExperimentError([Problem(str(path), "variant", what, "repeat the study from Python")])
+        whole = {"emu.on_loss": "stop"} if case.place == "emu" else {}  # all nodes, or no result
+        options = {**whole, **one.options, seed_key: one.seed}
+        overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
+        trial = Trial(one.name, one.situation, one.seed, _NOT_LOADED, path.parent / source, overrides, case.place)
+        if one.setting:
+            label = f"{one.name}, {options_line(one.setting)}"
+            trial = replace(trial, case=label, setting=one.setting, tuned_case=one.name)
+        yield trial
 
 
 _NOT_LOADED: Any = None

@@ -22,6 +22,7 @@ from gossamer._study._privacy import has_privacy, weakest_guarantee
 from gossamer._study._references import REFERENCES_NOTE, References, reference_intervals, reference_means
 from gossamer._study._results import Outcome, extra_names
 from gossamer._study._text import in_line
+from gossamer._study.fixed import fixed_notes
 from gossamer._util.statistics import Interval, Rank, interval, one_interval, rank
 from gossamer._util.text import counted
 from gossamer.experiment import shared_idle_options
@@ -188,10 +189,11 @@ def network_note(found: Found) -> str:
 
 
 def origin_notes(found: Found) -> list[str]:
-    """Say which figures are measured and which are modelled, if any trial has `time.measured`."""
-    return describe_origins(
+    """Say which figures are measured and which are modelled, and what the seeds do not vary."""
+    origins = describe_origins(
         (", ".join(filter(None, (trial.case, trial.where))), origins_of(trial.experiment)) for trial, _ in found
     )
+    return [*origins, *fixed_notes([trial for trial, _ in found])]
 
 
 def checkpoint_note(found: Found) -> str:

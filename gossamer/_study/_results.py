@@ -26,8 +26,9 @@ from gossamer._results.learning import learning_warnings
 from gossamer._results.moments import History, courses
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
 from gossamer._study._costs import Usage
-from gossamer._study._file import Trial, options_line
+from gossamer._study._file import Trial
 from gossamer._study._text import in_csv
+from gossamer._study.combinations import options_line
 from gossamer._util.files import sha256_of, whole_file
 from gossamer._util.formats import check_format
 from gossamer._util.outcome import row_scores, scores_of

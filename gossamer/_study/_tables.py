@@ -18,6 +18,7 @@ Name = Annotated[str, Field(min_length=1, max_length=64)]
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 TRIALS_MAX = 1_000_000
 SEEDS_MAX = 10_000
+OBJECT_KEY = "python"
 _Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]
 
 
@@ -80,6 +81,20 @@ class Situation(Section):
     """Experiment options to override in this situation."""
 
 
+class Variant(Section):
+    """The experiment of a case's trials with one seed. `gs.study` writes these tables."""
+
+    case: Name
+    """Name of the case."""
+    seed: int
+    """The seed."""
+    objects: dict[str, str] = {}
+    """The labels of the Python objects that the experiment contains, by option. In `set` and `grid`, they are written
+    as `{ python = "label" }`."""
+    experiment: str
+    """The experiment file."""
+
+
 class StudyFile(Section):
     """A study runs every case in every situation, with every combination of the grid and with every seed."""
 
@@ -91,6 +106,13 @@ class StudyFile(Section):
     is run with all of its combinations."""
     grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
     """Experiment options with a list of values each, such as `"link.loss" = [0.0, 0.2]`. All combinations are run."""
+    variant: tuple[Variant, ...] = ()
+    """The experiments of cases that differ between trials by more than options."""
+
+
+def object_label(value: Any) -> str | None:
+    """Return the label of a value that stands for a Python object, and None for any other."""
+    return str(value[OBJECT_KEY]) if isinstance(value, Mapping) and value.keys() == {OBJECT_KEY} else None
 
 
 def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], int]]:
@@ -169,8 +191,8 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
         given += [((kind, number, "set"), table.set) for number, table in enumerate(tables)]
     given += grids
     for place, options in given:
-        for key in options:
-            if "." not in key:
+        for key, value in options.items():
+            if "." not in key and not all(map(object_label, value if place[-1] == "grid" else [value])):
                 found.append(problem((*place, key), "is not an option", 'write "section.key", in quotes'))
             elif key in ("experiment.seed", "fleet.seed"):
                 found.append(problem((*place, key), "is given by study.seeds", "leave it out here"))
@@ -200,4 +222,4 @@ def _overridden(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
             yield ("case", number, "grid", key), "is also set by the case"
 
 
-_PARTS: dict[str, type[Section]] = {"study": Head, "case": Case, "situation": Situation}
+_PARTS: dict[str, type[Section]] = {"study": Head, "case": Case, "situation": Situation, "variant": Variant}

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from gossamer._study._file import Options, Study
+from gossamer._study._file import Study
 from gossamer._study._report import Found, grouped, ranking
+from gossamer._study.combinations import Options
 
 
 def with_best_settings(study: Study, validated: Found) -> Study:

@@ -12,8 +12,9 @@ from typing import Any, Final, Self
 from pydantic import BaseModel
 
 from gossamer import __version__
-from gossamer._study._file import Options, load_trials
+from gossamer._study._file import load_trials
 from gossamer._study._tables import FLEET_FIGURES, StudyFile, read_study_file
+from gossamer._study.combinations import Options
 from gossamer._util.files import whole_file
 from gossamer._util.formats import check_format
 from gossamer.errors import ExperimentError, Problem, RunError
