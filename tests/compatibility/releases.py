@@ -58,6 +58,7 @@ RELEASED = (
     "d44d9a58",
     "c02de134",
     "ed67bed2",
+    "882d3a61",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

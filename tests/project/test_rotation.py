@@ -135,7 +135,9 @@ ROTATION = SimpleNamespace(**runpy.run_path(str(ROOT / ".ci/rotation.py")))
 OURS = ROTATION.Rules.read()
 EXPORTER = {"exporter", "exporter_on_chip"}
 NODE = {"layers", "node_on_chip", "training_on_chip"}
-# No rotating test may depend on these: a change to them would not run it, and most releases change some of them.
+FLEETS = {"fleet_programs"}
+FIRMWARE = {"firmware", *FLEETS}
+# No other rotating test may depend on these: a change to them would not run it, and many releases change some of them.
 CHANGING = ("gossamer.fleet", "gossamer._extras", "models.files", "tests.fleet")
 
 
@@ -147,23 +149,23 @@ def files() -> set[str]:
 @pytest.mark.parametrize(
     ("changed", "running"),
     [
-        ("codegen/emit.py", {*EXPORTER, "tensorflow"}),
-        ("codegen/_tools/vector_unit.py", {*EXPORTER, "tensorflow"}),
+        ("codegen/emit.py", {*EXPORTER, *FLEETS, "tensorflow"}),
+        ("codegen/_tools/vector_unit.py", {*EXPORTER, *FLEETS, "tensorflow"}),
         ("gossamer/_exporting/new/module.py", {*EXPORTER, "tensorflow"}),
         ("gossamer/cli/_codegen.py", EXPORTER),
-        ("firmware/q8/new.h", EXPORTER),
-        ("firmware/fleet/include/gs_picture_rows.h", EXPORTER),
-        ("gossamer/native/_build.py", EXPORTER | NODE),
-        ("firmware/node/base/gs_spec.h", EXPORTER | NODE),
-        ("firmware/node/nn/gs_conv.c", NODE),
-        ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip"}),
+        ("firmware/q8/new.h", EXPORTER | FIRMWARE),
+        ("firmware/fleet/include/gs_picture_rows.h", EXPORTER | FIRMWARE),
+        ("gossamer/native/_build.py", EXPORTER | NODE | FIRMWARE),
+        ("firmware/node/base/gs_spec.h", EXPORTER | NODE | FIRMWARE),
+        ("firmware/node/nn/gs_conv.c", NODE | FIRMWARE),
+        ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip", *FLEETS}),
         ("models/files/new.py", {"tensorflow"}),
         ("tests/api/test_framework_to_board.py", {"tensorflow"}),
-        ("gossamer/_extras/backbones/build.py", set()),
-        ("gossamer/_extras/esphome.py", set()),
-        ("gossamer/fleet/_firmware/arduino/texts.py", set()),
+        ("gossamer/_extras/backbones/build.py", FLEETS),
+        ("gossamer/_extras/esphome.py", FLEETS),
+        ("gossamer/fleet/_firmware/arduino/texts.py", FLEETS),
         ("gossamer/fleet/_new/from_run/quantity.py", set()),
-        ("firmware/fleet/board/gs_fleet.c", set()),
+        ("firmware/fleet/board/gs_fleet.c", FIRMWARE),
         ("gossamer/experiment/_data.py", set()),
     ],
 )
@@ -172,9 +174,9 @@ def test_a_change_runs_the_tests_of_its_subsystems(changed: str, running: set[st
     assert {name for name, one in tested.items() if OURS.sources_among({changed}, one)} == running
 
 
-def test_no_file_of_fleets_is_the_source_of_a_subsystem(files: set[str]) -> None:
+def test_no_file_of_fleets_is_the_source_of_another_subsystem(files: set[str]) -> None:
     of_fleets = ROTATION.matching(files, ["gossamer/fleet/*", "tests/fleet/*"])
-    assert of_fleets and not [name for name, one in OURS.subsystems.items() if OURS.sources_among(of_fleets, one)]
+    assert {name for name, one in OURS.subsystems.items() if OURS.sources_among(of_fleets, one)} == FLEETS
 
 
 def test_every_pattern_of_the_rules_matches_a_file(files: set[str]) -> None:
@@ -193,17 +195,17 @@ def rotating_modules(subsystem: object, files: set[str]) -> set[str]:
 
 def importers(files: set[str], modules: tuple[str, ...]) -> list[str]:
     """Name the files that import any of some modules or packages."""
-    paths = [ROOT / file for file in sorted(files) if file.endswith(".py")]
+    paths = [ROOT / file for file in sorted(files) if file.endswith(".py") and not file.startswith("firmware/")]
     return [f"{path}: {name}" for path in paths for _, name in imports(parsed(path), path) if inside(name, modules)]
 
 
 @pytest.mark.long
 def test_no_source_imports_what_is_called_unrelated_and_no_rotating_test_what_changes_often(files: set[str]) -> None:
     unrelated = tuple(module_name(ROOT / file) for file in ROTATION.matching(files, OURS.unrelated))
-    for one in OURS.subsystems.values():
+    for name, one in OURS.subsystems.items():
         if one.tests:
             assert not importers(OURS.sources_among(files, one), unrelated)
-            assert not importers(rotating_modules(one, files), unrelated + CHANGING)
+            assert not importers(rotating_modules(one, files), unrelated + (() if name in FLEETS else CHANGING))
 
 
 @pytest.mark.long

@@ -35,7 +35,7 @@ def work(experiment: Any) -> int:
 
 
 @pytest.mark.long
-@pytest.mark.slow(after=4)
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize("name", REPEATED)
 def test_the_least_run_of_a_study_comes_out_as_it_was_committed(name: str) -> None:
     study = load_study(STUDIES / f"{name}.toml")
