@@ -286,6 +286,8 @@ def test_a_study_of_an_earlier_release_opens_once_it_is_repeated(capsys):
     with pytest.raises(gs.GossamerError, match="inputs were not kept; repeat the study"):
         gs.load(result)
     assert "repeat it" in listed(capsys)[0]
+    with pytest.raises(gs.GossamerError, match=r"^(?!.*trial whose)"):
+        gs.load("samples.npz")
     written = result.stat().st_mtime_ns
     study_of(seeds=1)
     assert gs.load(result).is_finished
