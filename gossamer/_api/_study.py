@@ -149,7 +149,7 @@ class StudyResult:
 
         if isinstance(self.ending, FleetEnding):
             return framed(self.ending.page())
-        return framed(page(self.ending.study, self.ending.found, self.ending.references))
+        return framed(page(self.ending.description))
 
 
 def study(

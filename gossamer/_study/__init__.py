@@ -14,15 +14,14 @@ from gossamer._study._references import (
     references_table,
 )
 from gossamer._study._report import (
-    body,
     checkpoint_note,
     grouped,
     modelled_costs,
     network_note,
-    page,
     ranking,
     setting_lines,
     warnings_of,
+    with_common_seeds,
     write_interval,
     write_p,
     write_score,
@@ -32,10 +31,13 @@ from gossamer._study._summary import figure, summary
 from gossamer._study._tables import StudyFile, is_fleet_study
 from gossamer._study._text import in_line
 from gossamer._study._tuning import chosen_settings, with_best_settings
+from gossamer._study.description import Description
+from gossamer._study.study_page import StudyPage, page
 from gossamer._util.statistics import Interval, Rank, holm, interval, one_interval, paired_p, rank
 
 __all__ = [
     "Cache",
+    "Description",
     "Interval",
     "Outcome",
     "Rank",
@@ -43,10 +45,10 @@ __all__ = [
     "References",
     "Study",
     "StudyFile",
+    "StudyPage",
     "TimedOutcome",
     "Trial",
     "Usage",
-    "body",
     "checkpoint_note",
     "chosen_settings",
     "curves",
@@ -79,6 +81,7 @@ __all__ = [
     "warnings_of",
     "weakest_guarantee",
     "with_best_settings",
+    "with_common_seeds",
     "write_interval",
     "write_p",
     "write_score",

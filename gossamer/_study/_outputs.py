@@ -25,6 +25,7 @@ _BEGINNINGS: Final = {  # By the pattern of a file's name.
     "summary.svg": r'<svg xmlns="[^"]*" width="\d+" height="\d+" viewBox="[ \d]*"><style>text ?\{ ?font: ?11px',
     "ranking.tex": r"% \S+: (means with 95 % confidence intervals over|The best case is in bold)",
     "report.html": r"<!doctype html>.*<title>[^<]* - Gossamer</title>",
+    "status.json": r'\{"format": \d+, "trials": "[0-9a-f]+", "state": ',
     "best*.toml": r"# The best case",
     "study.toml": r"(\w+ = .*\n)*study = \{ ?name = ",
     # Unlike matplotlib's default, these figures have no date.

@@ -1,53 +1,24 @@
-"""Lay out a study as one self-contained page: learning curves, scores against bytes, ranking."""
+"""Rank the cases of a study, and write the figures and notes that its page, summary and tables share."""
 
 from __future__ import annotations
 
 import math
 import re
 from collections.abc import Mapping, Sequence
-from functools import partial
-from html import escape
 
 import numpy as np
-from numpy.typing import NDArray
 
-from gossamer._results.extra_columns import node_means
-from gossamer._results.guarantee import GUARANTEE_HEADING, guarantee_cell
 from gossamer._results.learning import pooled_warnings
-from gossamer._results.moments import courses
-from gossamer._results.references import as_shown, reference_label
-from gossamer._study._extra import extra_cell, extra_heading, side_by_side
-from gossamer._study._file import Study, Trial, options_line
-from gossamer._study._privacy import has_privacy, weakest_guarantee
-from gossamer._study._references import REFERENCES_NOTE, References, reference_intervals, reference_means
-from gossamer._study._results import Outcome, extra_names
+from gossamer._study._file import Trial, options_line
+from gossamer._study._references import References, reference_means
+from gossamer._study._results import Outcome
 from gossamer._study._text import in_line
 from gossamer._study.fixed import fixed_notes
-from gossamer._util.statistics import Interval, Rank, interval, one_interval, rank
-from gossamer._util.text import counted
+from gossamer._util.statistics import Interval, Rank, one_interval, rank
 from gossamer.experiment import shared_idle_options
 from gossamer.experiment._origins import describe_origins, origins_of
-from gossamer.report import (
-    COLORS,
-    IDEALIZED,
-    SCRIPT,
-    Series,
-    cost_charts,
-    document,
-    extra_charts,
-    grid,
-    heading,
-    legend,
-    measured_chart,
-    scale_note,
-    score_chart,
-    score_writer,
-    size,
-    spread,
-    warning_card,
-)
-from gossamer.report._costs import basis
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.report import IDEALIZED
+from gossamer.spec._metric import Metric
 
 Found = Sequence[tuple[Trial, Outcome]]
 Groups = dict[str, dict[str, list[tuple[Trial, Outcome]]]]  # situation -> case -> what its seeds found
@@ -55,55 +26,7 @@ Groups = dict[str, dict[str, list[tuple[Trial, Outcome]]]]  # situation -> case 
 ONE_SEED = "The best case is in bold. With one seed, the differences cannot be tested and may be due to chance."
 
 _NAMED = 4  # The most cases that a note names.
-_POINTS = 120  # of a line
-_BLOWN_UP = 10  # times the greatest error of the steadiest case: beyond it, a line would flatten all others
 _HUGE = 1e12  # the error of a run that blew up
-
-
-def page(study: Study, found: Found, references: References = ()) -> str:
-    """Return the page as HTML."""
-    return document(study.name, body(study, found, ended=True, references=references), script=SCRIPT)
-
-
-def body(study: Study, found: Found, *, ended: bool, references: References = ()) -> str:
-    """Return what the page shows; what is missing of a study that has `ended` has failed."""
-    seeds = len({trial.seed for trial in study.trials})
-    missing = len(study.trials) - len(found)
-    facts = [
-        counted(len(study.trials), "run"),
-        counted(len(study.trials) // seeds, "experiment"),
-        counted(seeds, "seed"),
-    ]
-    parts = [heading(study.name, facts, "Finished" if ended or not missing else "")]
-    if missing and ended:
-        failed, note = f"{counted(missing, 'run')} failed", "The results below leave them out."
-        parts.append(f'<p class="card verdict parts"><b>{failed}</b><span>{note}</span></p>')
-    elif missing:
-        done = f"{len(found)} of {len(study.trials)} runs are done"
-        note = "The ranking uses the seeds that every case has completed."
-        parts.append(f'<p class="card verdict other"><b>{done}</b><span>{note}</span></p>')
-    parts += map(warning_card, warnings_of(found, references) if ended else ())
-    is_private = has_privacy(found)
-    for where, cases in grouped(found).items():
-        if where:
-            parts.append(f"<h2>{escape(where)}</h2>")
-        parts += [
-            _legend(list(cases)),
-            _charts(cases, study.metric, as_shown(reference_means(references, where), is_private)),
-            _references(as_shown(reference_intervals(references, where), is_private), study.metric),
-            _ranking(cases, study.target, study.metric, is_private),
-            *(f'<p class="card note">{escape(line)}.</p>' for line in (setting_lines(cases) if ended else ())),
-            _extra(cases),
-        ]
-    statistics = (
-        "Intervals are 95 % confidence intervals of the mean over seeds (Student&#8217;s t). Each p-value is "
-        "from a paired t-test against the best case, with Holm&#8217;s correction. "
-    )
-    parts.append(
-        f"<footer>{statistics if has_several_seeds(found) else ''}Fairness is Jain&#8217;s index of the nodes&#8217; "
-        f"{'accuracies' if study.metric == ACCURACY else study.metric.label}.</footer>"
-    )
-    return "".join(parts)
 
 
 def grouped(found: Found) -> Groups:
@@ -151,6 +74,12 @@ def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:
     }
     with np.errstate(invalid="ignore"):  # errors may be infinite
         return rank(scores, most_is_best=metric.higher_is_better)
+
+
+def with_common_seeds(cases: Mapping[str, Found]) -> dict[str, list[tuple[Trial, Outcome]]]:
+    """Keep the seeds that `ranking` uses, so that all figures beside a score are of the same runs."""
+    common = _common_seeds(cases)
+    return {name: [(trial, outcome) for trial, outcome in own if trial.seed in common] for name, own in cases.items()}
 
 
 def _common_seeds(cases: Mapping[str, Found]) -> set[int]:
@@ -236,143 +165,3 @@ def worst_heading(metric: Metric) -> str:
 def write_p(p: float) -> str:
     """Write a p-value: 0.031, or < 0.001."""
     return "-" if math.isnan(p) else "< 0.001" if p < 0.001 else f"{p:.3f}"
-
-
-def _legend(names: Sequence[str]) -> str:
-    note = (
-        "Lines show the mean over seeds and nodes. The inner band is its 95 % confidence interval, and the outer band "
-        "spans the middle 80 % of the nodes. Where cases coincide, their colours alternate."
-    )
-    return legend(names, note)
-
-
-def _references(values: Mapping[str, Interval], metric: Metric) -> str:
-    rows = [html_row(reference_label(name), [write_score(value, metric)], False) for name, value in values.items()]
-    return html_table(escape(REFERENCES_NOTE), ["baseline", metric.heading], rows) if rows else ""
-
-
-def _charts(cases: dict[str, list[tuple[Trial, Outcome]]], metric: Metric, references: Mapping[str, float]) -> str:
-    top = math.inf if metric.is_fraction else _BLOWN_UP * min(_greatest_mean(own) for own in cases.values())
-    by_round, by_bytes, by_seconds, by_joules = [], [], [], []
-    for number, (name, own) in enumerate(cases.items()):
-        by_round.append(_series(number, name, [outcome.score for _, outcome in own], None, top))
-        found = courses([outcome.history for _, outcome in own])
-        series = partial(_series, number, name, [course.scores for course in found], top=top)
-        by_bytes.append(series(np.mean([course.bytes_sent.mean(axis=1) for course in found], axis=0)))
-        if all(outcome.cost for _, outcome in own):
-            by_seconds.append(series(np.mean([course.seconds for course in found], axis=0)))
-            by_joules.append(series(np.mean([course.joules.mean(axis=1) for course in found], axis=0)))
-    title, note = f"{metric.title} against bytes", scale_note(metric)
-    sent = measured_chart(
-        title,
-        note,
-        by_bytes,
-        score_writer(metric),
-        share=metric.is_fraction,
-        log=True,
-        axis="sent",
-        show_x=size,
-        references=references,
-    )
-    first = score_chart(metric, by_round, references=references)
-    source = basis(outcome.cost for own in cases.values() for _, outcome in own)
-    return grid([first, sent, *cost_charts(metric, by_seconds, by_joules, references, source)])
-
-
-def _greatest_mean(own: list[tuple[Trial, Outcome]]) -> float:
-    return float(np.fmax.reduce([outcome.mean_score for _, outcome in own], axis=None, initial=0))
-
-
-def _series(
-    number: int, name: str, scores: Sequence[NDArray[np.float64]], x: NDArray[np.float64] | None, top: float
-) -> Series:
-    """Sum up a case: over seeds the interval of the mean, over nodes of all seeds the spread. Errors end at `top`."""
-    means = np.array([node_means(of_seed) for of_seed in scores])
-    measured = np.nonzero((means < top).all(axis=0))[0]
-    keep = measured[np.unique(np.linspace(0, max(len(measured) - 1, 0), _POINTS).astype(int))[: len(measured)]]
-    mean, half = interval(means[:, keep])
-    half = np.nan_to_num(half)
-    nodes = np.concatenate([of_seed[keep] for of_seed in scores], axis=1)
-    low, high = np.nanpercentile(nodes, [10, 90], axis=1) if len(keep) else (mean, mean)
-    places = keep if x is None else x[keep]
-    below, above = mean - half, mean + half
-    lowest, highest = np.minimum(low, below), np.maximum(high, above)
-    bands = np.array([lowest, highest, below, above])
-    return Series(name, number % COLORS, places, mean, *(bands if math.isinf(top) else bands.clip(0, top)))
-
-
-def _ranking(
-    cases: dict[str, list[tuple[Trial, Outcome]]], target: float | None, metric: Metric, is_private: bool
-) -> str:
-    """Write two tables, which each fit a small screen: how good the cases are, and what they cost."""
-    good = ["case", metric.heading, "gap to the best", "p", worst_heading(metric), "SD over nodes", "fairness"]
-    if is_private:
-        good.insert(2, GUARANTEE_HEADING)
-    cost = ["case", "MB sent per node"]
-    if target is not None:
-        cost += [f"rounds to {score_writer(metric)(target)}", "MB per node until then", "seeds that reached it"]
-    order = list(cases)
-    good_rows, cost_rows, modelled_rows = [], [], []
-    for place in ranking(cases):
-        own = [outcome.figures(target) for _, outcome in cases[place.name]]
-
-        def over(name: str, own: list[dict[str, float | int]] = own) -> Interval:
-            known = [figures[name] for figures in own if figures[name] == figures[name]]
-            return one_interval(known)
-
-        cells = [
-            write_score(place.value, metric),
-            "-" if math.isnan(place.p) else write_score(place.behind, metric),
-            write_p(place.p),
-            write_score(over(f"{metric.name}_worst"), metric),
-            write_score(over(f"{metric.name}_std"), metric),
-            write_interval(over("fairness"), 1, 4),
-        ]
-        if is_private:
-            cells.insert(1, guarantee_cell(weakest_guarantee(cases[place.name])))
-        costs = [write_interval(over("bytes_node"), 1e-6, 3)]
-        if target is not None:
-            met = sum(figures["rounds_to_target"] == figures["rounds_to_target"] for figures in own)
-            costs += [write_interval(over("rounds_to_target"), 1, 1), write_interval(over("bytes_to_target"), 1e-6, 3)]
-            costs.append(f"{met} of {len(own)}")
-        mark = f'<span class="c{order.index(place.name) % COLORS}">■</span> {escape(place.name)}'
-        good_rows.append(html_row(mark, cells, place.level))
-        cost_rows.append(html_row(mark, costs, place.level))
-        spent = modelled_costs(cases[place.name], target)
-        modelled_rows.append(html_row(mark, [write_cost(value) for value in spent.values()], place.level))
-    note = "Ranking. Cases in bold are the best one and those not significantly worse at the 5 % level."
-    if len(_common_seeds(cases)) < 2:
-        note = f"Ranking. {ONE_SEED}"
-    modelled = ["case", "modelled seconds", "J per node"]
-    if target is not None:
-        modelled += [f"seconds to {score_writer(metric)(target)}", "J per node until then"]
-    tables = html_table(note, good, good_rows) + html_table("Cost, in the same order.", cost, cost_rows)
-    found = [trial for own in cases.values() for trial in own]
-    note = " ".join(filter(None, (network_note(found), *map(escape, (checkpoint_note(found), *origin_notes(found))))))
-    source = basis(outcome.cost for _, outcome in found)
-    return tables + html_table(f"Time and energy. {source} {note}".rstrip(), modelled, modelled_rows)
-
-
-def _extra(cases: dict[str, list[tuple[Trial, Outcome]]]) -> str:
-    """Draw the extra metrics, and list their last values."""
-    names = extra_names(pair for own in cases.values() for pair in own)
-    if not names:
-        return ""
-    lines = [(case, {name: spread(v) for name, v in side_by_side(own).items()}) for case, own in cases.items()]
-    rows = [html_row(escape(case), [extra_cell(name, own) for name in names], False) for case, own in cases.items()]
-    note = "Extra metrics in the last round. The bands below span the middle 80 % of all seeds' nodes, and all of them."
-    table = html_table(note, ["case", *map(extra_heading, names)], rows)
-    return table + grid(extra_charts(lines, _POINTS))
-
-
-def html_row(mark: str, cells: Sequence[str], level: bool) -> str:
-    kind = ' class="level"' if level else ""
-    return f"<tr{kind}><td>{mark}</td>{''.join(f'<td class=n>{cell}</td>' for cell in cells)}</tr>"
-
-
-def html_table(note: str, names: Sequence[str], rows: Sequence[str]) -> str:
-    head = "".join(f"<th{' class=n' if i else ''}>{escape(name)}</th>" for i, name in enumerate(names))
-    return (
-        f'<div class="card scroll"><p class="note">{note}</p>'
-        f"<table><thead><tr>{head}</tr></thead><tbody>{''.join(rows)}</tbody></table></div>"
-    )

@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 import os
-import signal
 import sys
-import threading
 import webbrowser
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from gossamer._extras.browser.server import serve_fleet
 from gossamer._study import is_fleet_study, load_study
 from gossamer._study._begun import as_begun
-from gossamer._system import IS_LINUX, WAIT_S
+from gossamer._system import IS_LINUX
+from gossamer.cli.serving import wait_for_interrupt
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._folder.folder import is_fleet_folder
 from gossamer.live import LiveRun, LiveServer, LiveStudy, Subject
 from gossamer.record import RunReader, is_run
+from gossamer.runs.stored_study import StoredStudy
 from gossamer.runs.studying import kept_in
 
 
@@ -33,7 +32,7 @@ def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> No
             f"cannot be used: {error.strerror}", f"--port {port}", "leave it out to use any free port"
         ) from error
     with server:
-        _wait_for_end(server.address)
+        wait_for_interrupt(server.address)
 
 
 def try_live(file: Path, overrides: Sequence[str]) -> None:
@@ -42,7 +41,7 @@ def try_live(file: Path, overrides: Sequence[str]) -> None:
         print("three boards run in the browser, with your microphone or camera; press Ctrl-C to stop serving the page")
         if sys.stdout.isatty() and _has_desktop():
             webbrowser.open(address)
-        _wait_for_end(address)
+        wait_for_interrupt(address)
 
 
 def _has_desktop() -> bool:
@@ -50,26 +49,13 @@ def _has_desktop() -> bool:
     return not IS_LINUX or bool(os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"))
 
 
-def _wait_for_end(address: str) -> None:
-    """Print the address, and return at an interrupt."""
-    ended = threading.Event()
-    before = signal.signal(signal.SIGTERM, lambda *_: ended.set())
-    try:
-        with suppress(KeyboardInterrupt):
-            print(address, flush=True)
-            while not ended.wait(WAIT_S):
-                pass
-    finally:
-        signal.signal(signal.SIGTERM, before)
-
-
 def _subject(path: Path, out: Path | None, cache: Path | None) -> Subject:
     if path.is_file():
         if is_fleet_study(path):
             raise RunError("is a study of a fleet, which has no live page", str(path), "open its report.html")
         study = load_study(path)
-        kept = kept_in(study, out, cache)[1]
-        return LiveStudy(as_begun(study, kept)[0], kept)
+        folder, kept = kept_in(study, out, cache)
+        return LiveStudy(StoredStudy(as_begun(study, kept)[0], kept, folder).describe)
     if (path / "trials").is_dir():
         raise RunError("holds a study", str(path), "give the study's file, and this folder as --out")
     if out or cache:

@@ -24,6 +24,7 @@ from gossamer._study import (
     setting_lines,
     warnings_of,
     weakest_guarantee,
+    with_common_seeds,
     write_p,
     write_score,
 )
@@ -36,6 +37,7 @@ from gossamer.experiment._origins import origins_of
 from gossamer.fleet._trial.study_file import load_fleet_study
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import check_fleet_study, judge_fleet_study
+from gossamer.report import score_writer
 from gossamer.runs import studying
 from gossamer.runs._judging.studies import check_study, judge_study
 from gossamer.runs._judging.thresholds import Thresholds
@@ -116,13 +118,17 @@ class _StudyPrinter(Printer):
         is_private = has_privacy(ending.found)
         for where, cases in grouped(ending.found).items():
             rows = [[in_line(where) or "case", metric.heading, "gap to the best", "p", "MB sent per node"]]
-            rows[0] += ["modelled s", "modelled J per node"]
+            if target is None:
+                rows[0] += ["modelled s", "modelled J per node"]
+            else:
+                rows[0] += [f"modelled s to {score_writer(metric)(target)}", "modelled J per node until then"]
             if is_private:
                 rows[0].append(GUARANTEE_HEADING)
+            compared = _compared(cases)
             for place in ranking(cases):
                 behind = write_score(place.behind, metric) if place.p == place.p else "-"
                 value = write_score(place.value, metric)
-                found = cases[place.name]
+                found = compared[place.name]
                 sent = _node_bytes(found) / 1e6
                 rows.append([in_line(place.name), value, behind, write_p(place.p), f"{sent:.3f}"])
                 spent = list(modelled_costs(found, target).values())[-2:]
@@ -155,6 +161,7 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
     """Return the ranking of a situation's cases, the best first, for programs."""
     study = ending.study
     metric = study.metric.name
+    compared = _compared(cases)
     ranked = [
         {
             "case": place.name,
@@ -164,14 +171,19 @@ def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[
             **(guarantee._asdict() if (guarantee := weakest_guarantee(cases[place.name])) else {}),
             "p": place.p,
             "level_with_best": level_with_best(place),
-            "bytes_node": _node_bytes(cases[place.name]),
-            **_costs(cases[place.name], study.target),
+            "bytes_node": _node_bytes(compared[place.name]),
+            **_costs(compared[place.name], study.target),
             **({"figures": own.values()} if (own := origins_of(cases[place.name][0][0].experiment)) else {}),
         }
         for place in ranking(cases)
     ]
     situation = {"situation": where, "cases": ranked, "references": reference_means(ending.references, where)}
     return {**situation, "references_private": False} if has_privacy(ending.found) else situation
+
+
+def _compared(cases: dict[str, Found]) -> dict[str, Found]:
+    """Return the runs behind each case's score. If no seed is common to all cases, there are no scores to match."""
+    return {name: own or cases[name] for name, own in with_common_seeds(cases).items()}
 
 
 def _costs(own: Found, target: float | None) -> dict[str, float]:

@@ -1,8 +1,9 @@
-"""Say what a live page can follow: a run by its folder, a study by the trials that it has kept."""
+"""Say what a live page can follow: a run by its folder, a study by its description."""
 
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
@@ -54,26 +55,24 @@ class LiveRun:
 
 
 class LiveStudy:
-    """Follow a study (`Subject`); it need not have begun."""
+    """Follow a study (`Subject`) by a function that describes it, and returns the same object until it changes."""
 
-    def __init__(self, study: _study.Study, cache: _study.Cache) -> None:
-        self._study, self._cache = study, cache
-        self._known: dict[str, _study.Outcome] = {}  # by digest
+    def __init__(self, describe: Callable[[], _study.Description]) -> None:
+        self._describe = describe
+        self._description: _study.Description | None = None
+        self._changes = 0
+        self._page = _study.StudyPage()
 
     def state(self) -> object:
-        """Return which trials are kept."""
-        return self._cache.digests()
+        """Return how often the description has changed."""
+        if (description := self._describe()) is not self._description:
+            self._description = description
+            self._changes += 1
+        return self._changes
 
     def body(self) -> str:
-        """Return the report of the trials that have ended."""
-        kept, found = self._cache.digests(), []
-        for trial in self._study.trials:
-            if not kept.isdisjoint(trial.digests) and (
-                outcome := self._known.get(trial.digest) or self._cache.load(trial)
-            ):
-                self._known[trial.digest] = outcome
-                found.append((trial, outcome))
-        return _study.body(self._study, found, ended=False)
+        """Return its report so far."""
+        return self._page.body(self._describe())
 
 
 def _stamp(path: Path) -> tuple[int, int] | None:

@@ -24,11 +24,13 @@ from gossamer.report._chart import (
     scale_note,
     score_chart,
     spread,
+    thinned,
+    thinning_step,
     ticks,
 )
 from gossamer.report._costs import IDEALIZED, cost_charts, cost_lines
 from gossamer.report._extra import extra_charts
-from gossamer.report._markup import card, grid, heading, legend
+from gossamer.report._markup import card, for_script, grid, heading, legend, notice
 from gossamer.report._numbers import percent, score_writer, size
 from gossamer.report._page import Growing, body, document, page, warning_card
 from gossamer.report._paper import (
@@ -117,6 +119,7 @@ __all__ = [
     "draw_curves",
     "event_words",
     "extra_charts",
+    "for_script",
     "framed",
     "framed_plot",
     "grid",
@@ -126,6 +129,7 @@ __all__ = [
     "legend",
     "log_axes",
     "measured_chart",
+    "notice",
     "percent",
     "port_text",
     "read_boards",
@@ -137,6 +141,8 @@ __all__ = [
     "score_writer",
     "size",
     "spread",
+    "thinned",
+    "thinning_step",
     "ticks",
     "warning_card",
     "write_bursts",

@@ -178,8 +178,7 @@ def chart(
     if not drawn:
         return f'<figure class="card">{head}<p class="empty">Not measured in this run.</p></figure>'
     x = _x_axis(min(s.x[0].item() for s in drawn), max(s.x[-1].item() for s in drawn), whole=show_x is None)
-    least = min(float(np.minimum(s.least, s.mean).min()) for s in drawn)
-    greatest = max(float(np.maximum(s.greatest, s.mean).max()) for s in drawn)
+    least, greatest = min(float(s.least.min()) for s in drawn), max(float(s.greatest.max()) for s in drawn)
     levels = references or {}
     # The constant answer is drawn only where it fits: it would squeeze the curves of a good run.
     trained = [score for name, score in levels.items() if name != "constant" and (share or score < _FAR * greatest)]
@@ -314,10 +313,10 @@ def _reference_lines(references: Mapping[str, float], y: Axis, show: Callable[[f
 
 
 def _places(s: Series, x: Axis, y: Axis, most: int) -> NDArray[np.int32]:
-    """Return where a series is drawn, [SPREAD, points, 2]. A band that reaches beyond the axis is cut off."""
+    """Return where a series is drawn, [SPREAD, points, 2]."""
     kept = thinned(np.arange(len(s.x)), most)
     values = np.array([s.mean, s.least, s.greatest, s.low, s.high])[:, kept]
-    return tenths(x(s.x[kept]), y(values.clip(y.first, y.last)))
+    return tenths(x(s.x[kept]), y(values))
 
 
 def _curves(series: Sequence[Series], places: Sequence[NDArray[np.int32]], steps: bool) -> str:

@@ -31,6 +31,12 @@ def find_references(found: Found, cache: ReferenceCache, workers: Workers | None
     return references
 
 
+def kept_references(found: Found, cache: ReferenceCache) -> References:
+    """Return what `find_references` has found before, and train nothing."""
+    finder = _Finder(cache, None, Watcher(), may_train=False)
+    return finder.scored(finder.tuned(list(_best_cases(found))))
+
+
 @dataclass
 class _Finder:
     cache: ReferenceCache
@@ -38,6 +44,7 @@ class _Finder:
     watcher: Watcher
     notes: list[str] = field(default_factory=list)
     has_begun: bool = False
+    may_train: bool = True
 
     def tuned(self, cases: Sequence[Sequence[Trial]]) -> list[Trial]:
         """Give the trials of each case the settings that its first seed chooses, whatever the case's own are."""
@@ -67,7 +74,7 @@ class _Finder:
 
     def _results[T](self, work: Callable[..., T | str], calls: dict[str, Any]) -> Iterator[tuple[str, T]]:
         """Yield the keys and results of the calls that succeed, and note the others."""
-        if not calls:
+        if not calls or not self.may_train:
             return
         if not self.has_begun:
             self.has_begun = True

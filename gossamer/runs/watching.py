@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
@@ -17,6 +17,8 @@ from gossamer.spec._metric import ACCURACY, Metric
 if TYPE_CHECKING:
     from gossamer.hil import Port
     from gossamer.runs._findings import StudyEnding
+
+type Serve = Callable[[AbstractContextManager[Any]], Any]  # It enters a server, and later leaves it.
 
 
 class Watcher:

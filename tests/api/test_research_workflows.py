@@ -18,6 +18,7 @@ from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.live import LiveRun, LiveStudy
 from gossamer.record import RunReader
+from gossamer.runs.stored_study import StoredStudy
 from tests.messages import mentions
 
 X = np.random.default_rng(1).uniform([10, 0], [30, 1000], (80, 2)).round(2)
@@ -229,7 +230,8 @@ def test_a_study_ranks_by_the_nodes_own_test_sets() -> None:
     first = str(fresh)
     assert "local RMSE" in first and first.index("alone") < first.index("shared")
     assert str(gs.study("s.toml", jobs=1, show=False)) == first  # from the kept trials
-    assert "Local RMSE" in LiveStudy(load_study(Path("s.toml")), Cache(fresh.folder / "trials")).body()
+    stored = StoredStudy(load_study(Path("s.toml")), Cache(fresh.folder / "trials"), fresh.folder)
+    assert "Local RMSE" in LiveStudy(stored.describe).body()
     common = str(gs.study(write_study('rank_by = "common_test"'), jobs=1, show=False))
     assert common.index("shared") < common.index("alone")
     rash = gs.study(write_study('set = { "train.lr" = 1e30 }'), jobs=1, show=False)

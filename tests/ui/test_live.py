@@ -23,6 +23,7 @@ from gossamer.live import LiveRun, LiveServer, LiveStudy
 from gossamer.live._drawing import Drawing
 from gossamer.record import Run, RunReader, read_run
 from gossamer.report import SCRIPT, Series, body, chart, document, size
+from gossamer.runs.stored_study import StoredStudy
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
 from tests.fakes import record_run
@@ -319,7 +320,7 @@ def test_a_study_is_shown_trial_by_trial(tmp_path: Path) -> None:
     apart.make()
     for trial, outcome in (ending.found[0], ending.found[3]):
         apart.save(trial, outcome)
-    assert "2 of 4 runs are done" in LiveStudy(ending.study, apart).body()
+    assert "2 of 4 runs are done" in LiveStudy(StoredStudy(ending.study, apart, tmp_path / "apart").describe).body()
 
 
 @pytest.mark.long

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -210,6 +211,7 @@ def study(
     """
     from gossamer.cli._study import StudyRequest, run_studies
     from gossamer.cli._verdicts import judging
+    from gossamer.cli.serving import kept_on_terminal
     from gossamer.runs._engines import check_engine
     from gossamer.runs._judging.thresholds import Thresholds
 
@@ -224,6 +226,6 @@ def study(
         min_found=min_found,
         max_false_alarms=max_false_alarms,
     )
-    with judging("study", study, json_, junit) as results:
-        for result in run_studies(request, more or (), thresholds, case or ()):
+    with kept_on_terminal() as serve, judging("study", study, json_, junit) as results:
+        for result in run_studies(replace(request, serve=serve), more or (), thresholds, case or ()):
             results.append(result)

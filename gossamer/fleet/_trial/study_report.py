@@ -11,9 +11,10 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any, Final
 
-from gossamer._study._report import ONE_SEED, html_row, html_table, level_with_best, write_interval, write_p
+from gossamer._study._report import ONE_SEED, level_with_best, write_interval, write_p
 from gossamer._study._results import as_csv
 from gossamer._study._text import in_line, in_markdown
+from gossamer._study.page_tables import html_row, html_table
 from gossamer._util.statistics import Interval, Rank, one_interval, rank
 from gossamer._util.text import counted
 from gossamer.experiment._origins import describe_origins

@@ -1,4 +1,4 @@
-// Keep the live page up to date, and pass on its buttons. This runs after tooltips.js.
+// Keep the live page up to date, and pass on its buttons. This runs after tooltips.js and trials.js.
 
 const main = document.querySelector('main');
 const indicator = document.querySelector('#live');
@@ -15,12 +15,12 @@ function showTitle() {
 
 // Map the elements that have a state by name. Positions would not do: cards come and go, and boards are re-sorted.
 function statefulElements() {
-  const found = new Map();
+  const found = new Map(), counts = new Map();
   for (const one of main.querySelectorAll('details, summary, .plot svg, .scroll, button')) {
-    const heading = one.closest('.card')?.querySelector('h3, summary')?.textContent;
-    let name = [one.tagName, heading, one.value].join();
-    while (found.has(name)) name += '+';
-    found.set(name, one);
+    const heading = one.closest('details[id]')?.id ?? one.closest('.card')?.querySelector('h3, summary')?.textContent;
+    const name = [one.tagName, heading, one.value].join();
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    found.set(name + counts.get(name), one);
   }
   return found;
 }
@@ -33,8 +33,11 @@ function replaceBody(body) {
   }
   main.innerHTML = body;
   for (const [name, one] of statefulElements()) {
+    if (before.get(name)?.open) one.open = true;
+  }
+  drawOpenTrials();
+  for (const [name, one] of statefulElements()) {
     const was = before.get(name) ?? {};
-    if (was.open) one.open = true;
     if (was.at) one.dataset.at = was.at;
     if (was.left) one.scrollLeft = was.left;
     if (was.focused) one.focus({preventScroll: true});
@@ -60,6 +63,10 @@ async function follow(number) {
       updated = new Date();
       replaceBody(page.body);
       showStatus(main.querySelector('h1') ? 'Live' : 'Waiting for updates');
+      // A large page takes long to lay out, and the reader gets most of the browser's time.
+      main.getBoundingClientRect();
+      const tookMs = Date.now() - updated;
+      if (tookMs > 100) await new Promise(done => setTimeout(done, 4 * tookMs));
     } catch (error) {
       showStatus('Disconnected; last update at ' + updated.toLocaleTimeString());
       await new Promise(done => setTimeout(done, 1000));

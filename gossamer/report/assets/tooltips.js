@@ -119,9 +119,14 @@ function attachGraph(plot) {
   explore(plot, {stops: [...data.sent.keys()], start: 0, stopAt, describe});
 }
 
+const attached = new WeakSet();
+
 function attachTooltips() {
-  document.querySelectorAll('.chart').forEach(attachChart);
-  document.querySelectorAll('.graph').forEach(attachGraph);
+  for (const one of document.querySelectorAll('.chart, .graph')) {
+    if (attached.has(one)) continue;
+    attached.add(one);
+    (one.matches('.chart') ? attachChart : attachGraph)(one);
+  }
 }
 
 attachTooltips();

@@ -53,7 +53,9 @@ def test_live_serves_the_owners_fleet_at_a_fixed_port_or_warns(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     seen = []
-    monkeypatch.setattr(_live, "_wait_for_end", lambda address: seen.append((address, get(address, "0/fleet.json"))))
+    monkeypatch.setattr(
+        _live, "wait_for_interrupt", lambda address: seen.append((address, get(address, "0/fleet.json")))
+    )
     command = ["fleet", "try", WORDS, "--live", "--set", "fleet.keep=50", "--set", "fleet.peers=0"]
     with socket.create_server(("127.0.0.1", 0)) as taken:
         monkeypatch.setattr(server, "PORT", taken.getsockname()[1])
