@@ -15,18 +15,25 @@ from gossamer._study._results import Outcome
 from gossamer._study._text import in_line
 from gossamer._study.fixed import fixed_notes
 from gossamer._util.statistics import Interval, Rank, one_interval, rank
-from gossamer.experiment import shared_idle_options
+from gossamer.experiment import idle_options, shared_idle_options
 from gossamer.experiment._origins import describe_origins, origins_of
 from gossamer.report import IDEALIZED
 from gossamer.spec._metric import Metric
 
 Found = Sequence[tuple[Trial, Outcome]]
 Groups = dict[str, dict[str, list[tuple[Trial, Outcome]]]]  # situation -> case -> what its seeds found
+TrialKey = tuple[str, str, str]
+KnownWarnings = dict[TrialKey, tuple[list[str], dict[str, str]]]  # each trial's warnings, and its idle options
 
 ONE_SEED = "The best case is in bold. With one seed, the differences cannot be tested and may be due to chance."
 
 _NAMED = 4  # The most cases that a note names.
 _HUGE = 1e12  # the error of a run that blew up
+
+
+def trial_key(trial: Trial) -> TrialKey:
+    """Tell a trial from all others of its study. Those that differ only in their modelled cost share a digest."""
+    return trial.where, trial.case, trial.digest
 
 
 def grouped(found: Found) -> Groups:
@@ -37,13 +44,22 @@ def grouped(found: Found) -> Groups:
     return groups
 
 
-def warnings_of(found: Found, references: References = ()) -> list[str]:
-    """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks."""
+def warnings_of(found: Found, references: References = (), known: KnownWarnings | None = None) -> list[str]:
+    """Say which cases may not have done what was meant; of a case's seeds, the first with a kind of warning speaks.
+
+    A trial's own warnings take long to find. A caller that asks again and again keeps them in `known`.
+    """
+    known = {} if known is None else known
+    for trial, outcome in found:
+        if trial_key(trial) not in known:
+            experiment = trial.experiment
+            known[trial_key(trial)] = [*experiment.warnings(), *outcome.warnings(experiment)], idle_options(experiment)
+    own = [known[trial_key(trial)] for trial, _ in found]
+    shared = shared_idle_options([(trial.experiment, idle) for (trial, _), (_, idle) in zip(found, own, strict=True)])
     lines: list[str] = []
     speakers: dict[tuple[str, str, str], int] = {}
-    shared = shared_idle_options(trial.experiment for trial, _ in found)
-    for (trial, outcome), needless in zip(found, shared, strict=True):
-        for text in (*trial.experiment.warnings(), *outcome.warnings(trial.experiment)):
+    for (trial, _), (texts, _), needless in zip(found, own, shared, strict=True):
+        for text in texts:
             if text in needless:
                 continue
             kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes

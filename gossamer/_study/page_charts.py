@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from gossamer._results.extra_columns import node_means
 from gossamer._results.moments import courses
 from gossamer._study._extra import side_by_side
-from gossamer._study._report import Found
+from gossamer._study._report import Found, TrialKey, trial_key
 from gossamer._study._results import extra_names
 from gossamer._study.description import Description
 from gossamer._util.statistics import Rank, interval
@@ -50,12 +50,12 @@ _CASES_DRAWN: Final = 30
 _AXES: Final = 4  # rounds, bytes, seconds and joules
 _BLOWN_UP: Final = 10  # times the greatest error of the steadiest case: beyond it, a line would flatten all others
 _LEGEND: Final = (
-    "Lines show the mean over seeds and nodes. The inner band is its 95 % confidence interval, cut off at the worst and "
-    "the best seed. The outer band and the range at the pointer add the middle 80 % of the nodes. Where cases "
+    "Lines show the mean over seeds and nodes. The inner band is its 95 % confidence interval, cut off at the worst "
+    "and the best seed. The outer band and the range at the pointer add the middle 80 % of the nodes. Where cases "
     "coincide, their colours alternate."
 )
 
-type _Key = tuple[str, str, tuple[str, ...], int, float]  # situation, case, digests, points, the greatest error
+type _Key = tuple[tuple[TrialKey, ...], int, float]  # A case's trials, its points, and the greatest error.
 
 
 class CaseCharts:
@@ -127,8 +127,7 @@ class CaseCharts:
         return markup
 
     def _lines_of(self, own: Found, top: float) -> list[Series]:
-        first = own[0][0]
-        key = (first.where, first.case, tuple(trial.digest for trial, _ in own), self._points, top)
+        key = (tuple(trial_key(trial) for trial, _ in own), self._points, top)
         self._lines[key] = self._earlier_lines.get(key) or _lines(own, self._points, top)
         return self._lines[key]
 

@@ -19,7 +19,9 @@ from numpy.typing import NDArray
 
 from gossamer._results.extra_columns import node_means
 from gossamer._study._file import Trial
+from gossamer._study._report import TrialKey, trial_key
 from gossamer._study._results import Outcome
+from gossamer._study.combinations import NAME_COLUMN, options_line
 from gossamer._study.description import Description
 from gossamer._study.trial_names import run_folder, why_not_repeatable
 from gossamer.report import for_script, score_writer, size, thinned, thinning_step
@@ -49,21 +51,21 @@ class TrialList:
     """Write the list. What it shows of a finished trial is kept from one page to the next."""
 
     def __init__(self) -> None:
-        self._results: dict[tuple[str, str, str], _Result] = {}
+        self._results: dict[TrialKey, _Result] = {}
 
     def section(self, description: Description) -> str:
         """Return the list; nothing while it is not known which settings the trials will have."""
         study = description.study
         if study.validation or not study.trials:
             return ""
-        outcomes = {_key(trial): outcome for trial, outcome in description.found}
-        failed = {_key(trial) for trial, _ in description.failures}
+        outcomes = {trial_key(trial): outcome for trial, outcome in description.found}
+        failed = {trial_key(trial) for trial, _ in description.failures}
         shared, settings = _settings(study.trials)
         has_situations = len({trial.where for trial in study.trials}) > 1
         points = min(max(_POINTS_ALL // len(study.trials), _POINTS_LEAST), _POINTS_MOST)
         rows = []
         for number, (trial, setting) in enumerate(zip(study.trials, settings, strict=True)):
-            key = _key(trial)
+            key = trial_key(trial)
             name = ", ".join(filter(None, (trial.case, trial.situation_name)))
             head = f"<b>{escape(name)}</b><code>{escape(setting, False)}</code><span>{trial.seed}</span>"
             if key not in outcomes:
@@ -83,18 +85,19 @@ class TrialList:
         return f'<h2>Trials</h2><div class="card trials" {about}><p class="note">{note}</p>{names}{"".join(rows)}</div>'
 
 
-def _key(trial: Trial) -> tuple[str, str, str]:
-    return trial.where, trial.case, trial.digest
-
-
 def _settings(trials: Sequence[Trial]) -> tuple[str, list[str]]:
     """Return what all trials set, and what each one sets beyond that."""
-    has_files = len({trial.source for trial in trials}) > 1
+    has_files = len({trial.source.name for trial in trials}) > 1
     texts = []
     for trial in trials:
         own = [f"experiment={trial.source.name}"] if has_files else []
         own += [] if trial.place == "sim" else [f"place={trial.place}"]
         own += (_short(text) for text in trial.overrides if not text.startswith("experiment.seed="))
+        # Objects from Python, such as models, are no overrides, but the grids have their labels.
+        keys = {text.partition("=")[0] for text in trial.overrides} | {NAME_COLUMN}
+        own += (
+            options_line({key: value}) for key, value in {**trial.setting, **trial.situation}.items() if key not in keys
+        )
         texts.append(own)
     shared = set(texts[0]).intersection(*texts)
     lines = [", ".join(text for text in own if text not in shared) for own in texts]

@@ -11,7 +11,7 @@ from gossamer._results.references import as_shown
 from gossamer._study._file import Trial
 from gossamer._study._privacy import has_privacy
 from gossamer._study._references import reference_intervals, reference_means
-from gossamer._study._report import grouped, has_several_seeds, ranking, setting_lines, warnings_of
+from gossamer._study._report import KnownWarnings, grouped, has_several_seeds, ranking, setting_lines, warnings_of
 from gossamer._study.description import Description
 from gossamer._study.page_charts import CaseCharts
 from gossamer._study.page_tables import extra_table, ranking_tables, references_table
@@ -35,11 +35,12 @@ def page(description: Description) -> str:
 
 
 class StudyPage:
-    """Draw one study again and again. The curves of trials that were drawn before are not computed anew."""
+    """Draw one study again and again. The curves and warnings of trials that were drawn before are kept."""
 
     def __init__(self) -> None:
         self._charts = CaseCharts()
         self._trials = TrialList()
+        self._warnings: KnownWarnings = {}
 
     def body(self, description: Description) -> str:
         """Return what the page shows."""
@@ -49,7 +50,7 @@ class StudyPage:
             counted(len({(where, case) for where, case, _ in planned}), "experiment"),
             counted(len({seed for _, _, seed in planned}), "seed"),
         ]
-        warnings = [warning_card(text) for text in warnings_of(found, description.references)]
+        warnings = [warning_card(text) for text in warnings_of(found, description.references, self._warnings)]
         parts = [
             heading(description.study.name, facts, _ENDINGS[description.state]),
             _progress(description),

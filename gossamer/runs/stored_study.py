@@ -8,6 +8,7 @@ from pathlib import Path
 
 from gossamer._network import Channel
 from gossamer._study import Cache, Description, Outcome, ReferenceCache, Study, Trial, Usage, with_best_settings
+from gossamer._study._report import TrialKey, trial_key
 from gossamer._study.status import Status, fingerprint, read_status
 from gossamer.errors import GossamerError
 from gossamer.runs._findings import Found
@@ -23,7 +24,7 @@ class StoredStudy:
         self._out = out
         self._fingerprint = fingerprint(study)
         self._tuned: dict[int, Study] = {}  # By the number of validated trials. New trials would be hashed again.
-        self._outcomes: dict[tuple[str, str, str], Outcome] = {}
+        self._outcomes: dict[TrialKey, Outcome] = {}
         self._seen: tuple[Status | None, set[str]] | None = None
         self._description = Description(study)
 
@@ -59,7 +60,7 @@ class StoredStudy:
         """Return the trials that have a result, and those that have an error."""
         found, failures = [], []
         for trial in trials:
-            key = (trial.where, trial.case, trial.digest)
+            key = trial_key(trial)
             if outcome := self._outcomes.get(key) or stored_outcome(trial, self._cache):
                 self._outcomes[key] = outcome
                 found.append((trial, outcome))

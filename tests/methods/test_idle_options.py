@@ -247,7 +247,7 @@ def test_a_case_without_use_for_a_value_does_not_hide_its_warning(
     idle: Options, other: str, is_shared: bool, tmp_path: Path
 ) -> None:
     cases = [experiment_of(tmp_path, options) for options in (idle, idle | {"policy.name": other})]
-    assert bool(shared_idle_options(cases)[0]) == is_shared
+    assert bool(shared_idle_options([(case, idle_options(case)) for case in cases])[0]) == is_shared
 
 
 def test_a_recorded_experiment_gives_its_defaults_without_a_warning(tmp_path: Path) -> None:

@@ -43,13 +43,13 @@ addEventListener('message', event => {
 
 
 @contextmanager
-def open_tab() -> Iterator[Any]:
+def open_tab(*, has_touch: bool = False) -> Iterator[Any]:
     """Yield a Playwright page of a laptop's size, for pages that change while they are open; no script may fail."""
     from playwright.sync_api import sync_playwright
 
     failures: list[Exception] = []
     with sync_playwright() as driver, driver.chromium.launch(executable_path=BROWSER) as browser:
-        tab = browser.new_page(viewport={"width": 1280, "height": 800})
+        tab = browser.new_page(viewport={"width": 1280, "height": 800}, has_touch=has_touch)
         tab.set_default_timeout(120_000)
         tab.on("pageerror", lambda error: failures.append(error))
         yield tab

@@ -8,7 +8,7 @@ each policy, and compares these findings with what the change does to a run.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import Final
 
@@ -44,12 +44,12 @@ def _warnings(found: Iterable[Idle]) -> dict[str, str]:
     return warnings
 
 
-def shared_idle_options(experiments: Iterable[Setup]) -> list[set[str]]:
+def shared_idle_options(found: Sequence[tuple[Setup, Mapping[str, str]]]) -> list[set[str]]:
     """Return for each of a study's experiments the warnings about values that do have an effect in another one.
 
-    A study gives such a value to all its cases, including a baseline or a control that has no use for it.
+    A study gives such a value to all its cases, including a baseline or a control that has no use for it. Each
+    experiment is `found` with its `idle_options`.
     """
-    found = [(experiment, idle_options(experiment)) for experiment in experiments]
     keys = {key for _, idle in found for key in idle}
     in_use = {
         (key, repr(value_of(experiment, key)))

@@ -46,6 +46,23 @@ function replaceBody(body) {
   showTitle();
 }
 
+let newestBody = null, restsUntil = 0;
+
+// Show the newest body. A large page takes long to lay out, so the browser rests between two of them.
+function showSoon(body) {
+  if (newestBody === null) setTimeout(showNewest, restsUntil - performance.now());
+  newestBody = body;
+}
+
+function showNewest() {
+  const begun = performance.now(), body = newestBody;
+  newestBody = null;
+  replaceBody(body);
+  showStatus(main.querySelector('h1') ? 'Live' : 'Waiting for updates');
+  main.getBoundingClientRect();  // lays it out
+  restsUntil = begun + 5 * (performance.now() - begun);
+}
+
 // The server answers when it has a newer body than `number`, or with the same one after a long silence.
 // Only an update shows that a run is alive: one that was killed leaves no trace of it.
 async function follow(number) {
@@ -61,12 +78,7 @@ async function follow(number) {
       }
       number = page.number;
       updated = new Date();
-      replaceBody(page.body);
-      showStatus(main.querySelector('h1') ? 'Live' : 'Waiting for updates');
-      // A large page takes long to lay out, and the reader gets most of the browser's time.
-      main.getBoundingClientRect();
-      const tookMs = Date.now() - updated;
-      if (tookMs > 100) await new Promise(done => setTimeout(done, 4 * tookMs));
+      showSoon(page.body);
     } catch (error) {
       showStatus('Disconnected; last update at ' + updated.toLocaleTimeString());
       await new Promise(done => setTimeout(done, 1000));

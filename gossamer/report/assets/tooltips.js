@@ -119,12 +119,10 @@ function attachGraph(plot) {
   explore(plot, {stops: [...data.sent.keys()], start: 0, stopAt, describe});
 }
 
-const attached = new WeakSet();
-
 function attachTooltips() {
   for (const one of document.querySelectorAll('.chart, .graph')) {
-    if (attached.has(one)) continue;
-    attached.add(one);
+    if (one.dataset.attached) continue;
+    one.dataset.attached = true;
     (one.matches('.chart') ? attachChart : attachGraph)(one);
   }
 }
