@@ -45,7 +45,7 @@ from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.jobs import load, prepare
 from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
-from gossamer.runs.watching import Watcher, in_words
+from gossamer.runs.watching import Serve, Watcher, in_words
 from gossamer.spec.constants import SEAL_BYTES
 from gossamer.spec.nn import F32
 from gossamer.timing._workload import Workload
@@ -76,6 +76,7 @@ class RunRequest:
     stop_at: float | None = None  # Finish as soon as the mean score reaches this value.
     references: bool = False  # Also train on the pooled samples, and the nodes alone.
     untold: tuple[str, ...] = ()  # Warnings that the file does not show, and that were not given yet.
+    serve: Serve | None = None  # It takes the live page's server, to keep it beyond the run.
     gives_up: Callable[[RunReader], bool] = lambda reader: False  # It is asked after each round, and interrupts.
 
     @property
@@ -158,7 +159,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if request.live:
                 from gossamer.live import LiveRun, LiveServer
 
-                watcher.say(f"live: {showing.enter_context(LiveServer(LiveRun(reader))).address}")
+                server = (request.serve or showing.enter_context)(LiveServer(LiveRun(reader)))
+                watcher.say(f"live: {server.address}")
             is_reached = partial(has_reached, reader, request.stop_at)
             if recorder.committed < experiment.experiment.rounds and not is_reached():
                 tell = _teller(recorder, watcher)
@@ -180,6 +182,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 if weights is not None and not reader.read().is_last(weights):
                     weights = None  # Free-running nodes are already beyond the last recorded round.
             elif is_early:
+                if not stop.requested:
+                    recorder.event("interrupted", why="a check of --check-boards has failed")
                 free = runs_in_real_time(request.on, experiment)  # frames under way are not kept
                 how = (
                     "a free-running run cannot be resumed"

@@ -13,7 +13,7 @@ import pytest
 import gossamer as gs
 from gossamer import twin_sim
 from gossamer.errors import ExperimentError
-from gossamer.experiment import Experiment, RulesPolicy, load_experiment, shared_idle_options
+from gossamer.experiment import Experiment, RulesPolicy, idle_options, load_experiment, shared_idle_options
 from gossamer.experiment._policies import BuiltInPolicy
 from gossamer.experiment._sections import ScheduleSection
 from gossamer.fleet._config.fleet import load_fleet

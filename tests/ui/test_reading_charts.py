@@ -27,8 +27,7 @@ SMALL = ["experiment.nodes=6", "experiment.rounds=6"]
 
 
 def centre(element):
-    element.scroll_into_view_if_needed()
-    box = element.bounding_box()
+    box = element.evaluate("e => (e.scrollIntoView({block: 'nearest'}), e.getBoundingClientRect().toJSON())")
     return box["x"] + box["width"] / 2, box["y"] + box["height"] / 2
 
 
@@ -127,18 +126,18 @@ def test_a_run_that_stopped_says_why_on_every_page(event, details, words, tmp_pa
 @pytest.mark.parametrize(
     ("options", "keys", "words"),
     [
-        (["experiment.nodes=12"], ["experiment.nodes"], "2.0 times the bytes"),
+        (["experiment.nodes=12"], ["experiment.nodes"], "2.1 times the bytes"),  # 218,148 and 106,170
         (["experiment.rounds=96"], ["experiment.rounds"], "16.4 times the bytes, after 6 and 96 rounds"),
-        (["policy.fifo=2", "train.lr=0.1"], ["policy.fifo", "train.lr"], "the same bytes"),
+        (["policy.fifo=40", "train.lr=0.1"], ["policy.fifo", "train.lr"], "the same bytes"),
         (["policy.name=choco"], ["policy.name"], "the same bytes"),
     ],
 )
 def test_a_comparison_lists_only_chosen_settings_and_writes_plain_ratios(options, keys, words, tmp_path):
     file = tmp_path / "e.toml"
     file.write_text('experiment.name = "e"\ndata.set = "digits"\nmodel.layers = [64, 10]\npolicy.name = "gist"\n')
-    base = [*SMALL, "policy.bits=8", "topology.kind=full"]
-    runs = [record_run(tmp_path / name, load_experiment(file, base + own)) for name, own in (("a", []), ("b", options))]
-    page = render(runs)
+    base = [*SMALL, "train.lr=0.5", "train.batch=8", "train.local_steps=2", "policy.bits=8", "topology.kind=full"]
+    first = record_run(tmp_path / "a", load_experiment(file, base))
+    page = render([first, record_run(tmp_path / "b", load_experiment(file, base + options), differ=(0, 0, 0))])
     assert re.findall("<tr><td><code>(.*?)</code>", page) == keys
     assert mentions(page, "b relative to a", words) and "cannot be compared" not in page
 

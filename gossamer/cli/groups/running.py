@@ -287,6 +287,7 @@ def run(
         write_figures,
     )
     from gossamer.cli._verdicts import judging
+    from gossamer.cli.serving import kept_on_terminal
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
     from gossamer.report import check_matplotlib
@@ -304,40 +305,43 @@ def run(
     if is_recorded and (references or any(for_running)):
         mend = f"give only thresholds, --json and --junit, or run {experiment / 'experiment.toml'}"
         raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
-    with judging("run", experiment, json_, junit) as results:
-        thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
-        thresholds = replace(thresholds, max_restarts=max_restarts, **of_boards(check_boards, accept))
-        thresholds.check_accepted(OF_EXPERIMENTS)
-        if figures:
-            check_matplotlib()
-        if is_recorded:
-            from gossamer.cli._compare import warn_of_corrections
-
-            stored = read_run(experiment)
-            warn_of_corrections(stored)
-            verdict, figures_found = judged(stored, thresholds)
-            results.append((naming_newer_run(verdict, experiment), figures_found))
+    with kept_on_terminal() as serve:
+        with judging("run", experiment, json_, junit) as results:
+            thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
+            thresholds = replace(thresholds, max_restarts=max_restarts, **of_boards(check_boards, accept))
+            thresholds.check_accepted(OF_EXPERIMENTS)
             if figures:
-                write_figures(stored)
-            return
-        if experiment.is_dir():
-            mend = "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
-            raise GossamerError("holds no run", str(experiment), mend)
-        check_thresholds(thresholds, experiment, sets)
-        if out is not None:
-            thresholds.check_reference(out)
-        request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
-        stop_at = stop_score(thresholds, stop_at_target)
-        job = None
-        if check_boards:
-            job = check_needs(thresholds, experiment, sets)
-            request = replace(request, gives_up=watch_rounds(thresholds.accept))
-        ending = run_experiment(replace(request, stop_at=stop_at, references=references), verbose)
-        results.append(judged(ending.read(), thresholds, ending.may_lose, job))
-        if figures and ending.finished:
-            write_figures(ending.read())
-    if ending.finished and not json_:
-        print_next([after_run(request, ending.read())])
+                check_matplotlib()
+            if is_recorded:
+                from gossamer.cli._compare import warn_of_corrections
+
+                stored = read_run(experiment)
+                warn_of_corrections(stored)
+                verdict, figures_found = judged(stored, thresholds)
+                results.append((naming_newer_run(verdict, experiment), figures_found))
+                if figures:
+                    write_figures(stored)
+                return
+            if experiment.is_dir():
+                mend = (
+                    "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
+                )
+                raise GossamerError("holds no run", str(experiment), mend)
+            check_thresholds(thresholds, experiment, sets)
+            if out is not None:
+                thresholds.check_reference(out)
+            request = RunRequest(experiment, sets, on.value, engine.value, out, resume, threads, bench, track, live)
+            stop_at = stop_score(thresholds, stop_at_target)
+            job = None
+            if check_boards:
+                job = check_needs(thresholds, experiment, sets)
+                request = replace(request, gives_up=watch_rounds(thresholds.accept))
+            ending = run_experiment(replace(request, stop_at=stop_at, references=references, serve=serve), verbose)
+            results.append(judged(ending.read(), thresholds, ending.may_lose, job))
+            if figures and ending.finished:
+                write_figures(ending.read())
+        if ending.finished and not json_:
+            print_next([after_run(request, ending.read())])
 
 
 def worst(
