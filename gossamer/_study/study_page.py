@@ -22,6 +22,7 @@ from gossamer.spec._metric import ACCURACY
 
 _ENDINGS: Final = {"running": "", "finished": "Finished", "interrupted": "Stopped", "failed": "Stopped"}
 _UNFOLDED: Final = 8  # warnings, or errors
+_LISTED: Final = 500
 _NAMED: Final = 4  # trials that have the same error
 _NO_CHARTS: Final = (
     '<p class="card note">To keep the page small, the following situations have only tables. '
@@ -129,8 +130,10 @@ def _folded(cards: Sequence[str], noun: str) -> str:
     shown, others = "".join(cards[:_UNFOLDED]), cards[_UNFOLDED:]
     if not others:
         return shown
-    summary = f"<summary>More {noun} ({len(others):,})</summary>"
-    return f'{shown}<details class="rest" id="more-{noun}">{summary}{"".join(others)}</details>'
+    inside = f"<summary>More {noun} ({len(others):,})</summary>{''.join(others[:_LISTED])}"
+    if others[_LISTED:]:
+        inside += f'<p class="card note">{len(others) - _LISTED:,} are left out. The command prints all of them.</p>'
+    return f'{shown}<details class="rest" id="more-{noun}">{inside}</details>'
 
 
 def _footer(description: Description) -> str:

@@ -219,7 +219,7 @@ def test_a_trial_with_secret_noise_has_no_command(tmp_path):
 
 @pytest.mark.parametrize(("situations", "cases"), [(1, 1000), (100, 10), (1000, 1)])
 def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, monkeypatch):
-    """All trials share one noisy outcome of 3,000 rounds, and each has a warning."""
+    """All trials share one noisy outcome of 3,000 rounds, and each has five warnings."""
     study = load_study(write(tmp_path, "target = 0.5", seeds="1"))
     small = run_trial(study.trials[0].experiment, "sim").scored_for(study.trials[0])
     rounds, random = 3000, np.random.default_rng(1)
@@ -229,7 +229,7 @@ def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, m
     cost = replace(small.cost, elapsed_s=elapsed_s, spent_j=spent_j)
     outcome = Outcome(correct, np.full(shape, 359), loss, sent, sent, sent, cost=cost)
     # These take most of the time, and their size is known.
-    monkeypatch.setattr("gossamer._study.study_page.warnings_of", lambda *_: ["a warning " * 20] * 1000)
+    monkeypatch.setattr("gossamer._study.study_page.warnings_of", lambda *_: ["a warning " * 30] * 5000)
     monkeypatch.setattr("gossamer._study.page_trials.run_folder", lambda *_: Path("runs", "n" * 63))
     monkeypatch.setattr("gossamer._study._file.Trial.digest", "0" * 24)
     trials = tuple(
@@ -247,5 +247,5 @@ def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, m
     html = page(Description(replace(study, trials=trials), found, references=references, state="finished"))
     assert len(html.encode()) <= 5_000_000
     assert html.count('<details class="trial"') == 1000 and html.count(">gap to the best<") == situations
-    assert "Accuracy against modelled energy" in html and "More warnings (992)" in html
+    assert "Accuracy against modelled energy" in html and "More warnings (4,992)" in html
     assert ("best 30 of 1,000 cases" in html, "only tables" in html) == (situations == 1, situations > 1)
