@@ -17,8 +17,9 @@ import numpy as np
 import pytest
 
 from gossamer._study import Cache, Description, Outcome, load_study, page
+from gossamer._study.status import Status, read_status
 from gossamer.cli import _live, main
-from gossamer.errors import RunError
+from gossamer.errors import GossamerError, RunError
 from gossamer.live import LiveStudy
 from gossamer.runs import studying
 from gossamer.runs.stored_study import StoredStudy
@@ -199,6 +200,18 @@ def test_a_study_that_was_killed_is_not_waited_for(tmp_path, monkeypatch):
     for host, is_known in (socket.gethostname(), True), ("another machine", False):
         Path("out/status.json").write_text(json.dumps(json.loads(statuses[0]) | {"process": [host, ended.pid]}))
         assert ("process was killed" in stored_body(file)) == is_known
+
+
+def test_a_status_of_format_1_is_read_and_a_newer_one_is_refused():
+    text = '{"format": 1, "trials": "ab12", "state": "failed", "error": "no", "failures": {"c3": "x"}, "process": null}'
+    Path("status.json").write_text(text)
+    assert read_status(Path(), "ab12") == Status("failed", "no", {"c3": "x"})
+    for damaged in text[:40], text.replace("failed", "lost"), "[]":
+        Path("status.json").write_text(damaged)
+        assert read_status(Path(), "ab12") is None
+    Path("status.json").write_text(text.replace(": 1,", ": 2,"))
+    with pytest.raises(GossamerError, match="status.json"):
+        read_status(Path(), "ab12")
 
 
 def test_the_terminal_and_the_page_name_the_time_to_the_target_alike(tmp_path, capsys):
