@@ -7,6 +7,7 @@ import json
 import re
 import shutil
 import threading
+from contextlib import ExitStack
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.error import HTTPError
@@ -310,10 +311,12 @@ def test_a_study_is_shown_trial_by_trial(tmp_path: Path) -> None:
             if text.startswith(("live: ", "[")):
                 pages.append(json.loads(ask(self, f"newer?{len(pages)}"))["body"])
 
-    # The live page ends with the last trial, before any references are trained.
     file.write_text(file.read_text("utf-8").replace("[study]", "[study]\nreferences = false"), "utf-8")
-    ending = run_study(StudyRequest(file, tmp_path / "out", None, 1, "local", None, live=True), Looking())
-    assert [re.findall(r"(\d) of 4 runs are done", page) for page in pages] == [["0"], ["1"], ["2"], ["3"], []]
+    with ExitStack() as servers:
+        request = StudyRequest(file, tmp_path / "out", None, 1, "local", None, live=True, serve=servers.enter_context)
+        ending = run_study(request, looking := Looking())
+        pages.append(json.loads(ask(looking, f"newer?{len(pages)}"))["body"])
+    assert [re.findall(r"(\d) of 4 runs are done", page) for page in pages] == [["0"], ["1"], ["2"], ["3"], ["4"], []]
     assert pages[-1] in (tmp_path / "out/report.html").read_text("utf-8") and "&lt;b&gt;alone" in pages[-1]
 
     apart = Cache(tmp_path / "apart")  # runs end in any order: two cases may have no seed in common yet
