@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Self, cast
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.code_copy import CodeCopy
+from gossamer._util.code_copy import USER_CODE_LOCK, CodeCopy
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.job import Job
@@ -48,18 +48,22 @@ class DraftPlace:
         return self._place.facts
 
     def __enter__(self) -> Self:
-        self._callers_states = random.getstate(), np.random.get_state()
-        self._place.__enter__()
+        with ExitStack() as stack:
+            stack.enter_context(USER_CODE_LOCK)
+            self._callers_states = random.getstate(), np.random.get_state()
+            self._place.__enter__()
+            self._turn = stack.pop_all()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        random.setstate(self._callers_states[0])
-        np.random.set_state(self._callers_states[1])
-        _flush_files()
-        self._imports.close()
-        self._place.__exit__(kind, error, trace)
+        with self._turn:
+            random.setstate(self._callers_states[0])
+            np.random.set_state(self._callers_states[1])
+            _flush_files()
+            self._imports.close()
+            self._place.__exit__(kind, error, trace)
 
     def start(self, committed: int) -> int:
         """Repeat the recorded rounds. Raises RunError if one of them gives other weights."""

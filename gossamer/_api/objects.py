@@ -6,7 +6,6 @@ import copy
 import inspect
 import random
 import sys
-import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -16,6 +15,7 @@ import numpy as np
 
 from gossamer._api._given import ARRAY_KEYS, PATH_KEYS, Given, Options, as_files
 from gossamer._api._models import is_model
+from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment, names_rules
 from gossamer.experiment._data import FILE_OPTIONS, PARTITION_OPTIONS
@@ -29,7 +29,6 @@ _SEEDED_OPTIONS: Final = (("model", "layers"), ("data", "shards"))
 _PER_SAMPLE: Final = frozenset({"split", "group", "specimen"})
 _OF_FILES: Final = (FILE_OPTIONS | {"set", "file"}) - {"scaling", "classes"}
 _OF_PARTITIONS: Final = _PER_SAMPLE.union({"partition", "fill"}, *PARTITION_OPTIONS.values())
-_GLOBAL_GENERATORS: Final = threading.RLock()
 
 
 def is_object(key: Any, value: Any) -> bool:
@@ -178,7 +177,7 @@ def _called(function: Callable[..., Any], seed: int) -> Any:
 @contextmanager
 def _seeded(seed: int) -> Iterator[None]:
     """Seed the global generators of Python, which Keras draws from, of numpy and of PyTorch, and restore them."""
-    with _GLOBAL_GENERATORS, ExitStack() as stack:
+    with USER_CODE_LOCK, ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         random.seed(seed)
         stack.callback(np.random.set_state, np.random.get_state())  # noqa: NPY002

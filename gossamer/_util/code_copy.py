@@ -9,8 +9,9 @@ import ast
 import hashlib
 import linecache
 import sys
+import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib import invalidate_caches
@@ -25,6 +26,9 @@ from gossamer.errors import RunError
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
 _LOADED: Final[dict[CodeCopy, dict[str, ModuleType]]] = {}  # for the blocks that only read classes or check them
+# A user's code runs on state that the whole process shares: `sys.modules`, `sys.path` and the global random generators.
+# Threads therefore take turns with it.
+USER_CODE_LOCK: Final = threading.RLock()
 
 
 @dataclass(frozen=True)
@@ -105,10 +109,17 @@ class CodeCopy:
         With `anew`, the modules run again, and their state ends with the block. Without it, the block shares the
         modules of a surrounding one that has them all.
         """
-        around = next((one.modules for one in sys.meta_path if isinstance(one, _Finder)), {})
-        if not self.modules or (not anew and all(around.get(one.name) == one for one in self.modules)):
+        if not self.modules:
             yield
             return
+        with USER_CODE_LOCK:
+            around = next((one.modules for one in sys.meta_path if isinstance(one, _Finder)), {})
+            is_shared = not anew and all(around.get(one.name) == one for one in self.modules)
+            with nullcontext() if is_shared else self._replacing_modules(anew):
+                yield
+
+    @contextmanager
+    def _replacing_modules(self, anew: bool) -> Iterator[None]:
         finder = _Finder({module.name: module for module in self.modules})
         hidden = _take_modules(self.modules)
         hidden_lines = {one.path: linecache.cache[one.path] for one in self.modules if one.path in linecache.cache}

@@ -28,24 +28,23 @@ class _Printer:
             print(line, file=sys.stderr, flush=True)
 
 
-_printer: _Printer | None = None
+_printers: list[_Printer] = []  # The newest one prints. The blocks of several threads may end in any order.
 
 
 @contextmanager
 def showing_progress(every_s: float = _EVERY_S) -> Iterator[None]:
     """Print one of the reports to standard error every few seconds. Outside this block, they are dropped."""
-    global _printer
-    before, _printer = _printer, _Printer(every_s)
+    _printers.append(printer := _Printer(every_s))
     try:
         yield
     finally:
-        _printer = before
+        _printers.remove(printer)
 
 
 def report_progress(verb: str, done: int, total: int, unit: str) -> None:
     """Report a line such as "compiled 3 of 200 files", unless the work has only one part."""
-    if _printer is not None and total > 1:
-        _printer.offer(f"{verb} {done:,} of {total:,} {unit}")
+    for printer in _printers[-1:] if total > 1 else ():
+        printer.offer(f"{verb} {done:,} of {total:,} {unit}")
 
 
 def report_lines(done: int, total: int) -> None:

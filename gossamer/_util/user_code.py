@@ -11,7 +11,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from gossamer._util.code_copy import CodeCopy
+from gossamer._util.code_copy import USER_CODE_LOCK, CodeCopy
 from gossamer.errors import RunError
 
 
@@ -21,8 +21,7 @@ def load_function(file: Path, name: str, code: Callable[[], CodeCopy], kind: str
     module.__file__ = str(file)
     sys.modules[module.__name__] = module  # dataclasses look for their module there
     try:
-        copy = code()
-        with copy.imported():
+        with USER_CODE_LOCK, (copy := code()).imported():
             source = copy.text if copy.is_draft else copy.content
             exec(compile(source, file, "exec", dont_inherit=True), vars(module))
     except SyntaxError as error:

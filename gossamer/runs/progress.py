@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 
 def progress_for(rounds: int, done: int, metric: Metric = ACCURACY, scores: Scores | None = None) -> Progress:
     """Choose by what standard error is. `scores` are the nodes' last ones in the rounds that are done."""
-    return (BarProgress if sys.stderr.isatty() else LineProgress)(rounds, done, metric, scores)
+    # A bar replaces `sys.stdout` and `sys.stderr` while it is shown, which only one thread can do.
+    has_bar = sys.stderr.isatty() and threading.current_thread() is threading.main_thread()
+    return (BarProgress if has_bar else LineProgress)(rounds, done, metric, scores)
 
 
 @contextlib.contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import operator
+import threading
 from typing import Any
 
 import torch
@@ -22,7 +23,19 @@ class _Proxy(torch.fx.Proxy):  # type: ignore[misc]
 
 
 class Tracer(torch.fx.Tracer):  # type: ignore[misc]
-    """Mark such nodes with `meta["inplace"]`."""
+    """Mark such nodes with `meta["inplace"]`. Modules that other threads use meanwhile are left alone."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._thread = threading.current_thread()
+
+    def call_module(self, module: Any, forward: Any, args: Any, kwargs: Any) -> Any:
+        if threading.current_thread() is not self._thread:
+            return forward(*args, **kwargs)
+        return super().call_module(module, forward, args, kwargs)
+
+    def getattr(self, name: str, value: Any, cache: Any) -> Any:
+        return super().getattr(name, value, cache) if threading.current_thread() is self._thread else value
 
     def proxy(self, node: Any) -> Any:
         return _Proxy(node, self)

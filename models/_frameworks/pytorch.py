@@ -17,6 +17,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks._chain import Chain
 from gossamer.models._frameworks._ordering import Value
@@ -43,13 +44,14 @@ def is_model(value: Any) -> bool:
 @contextmanager
 def evaluating(model: Any) -> Iterator[None]:
     """Put a module into evaluation mode, and each of its parts back afterwards."""
-    modes = [(part, part.training) for part in model.modules()]
-    model.eval()
-    try:
-        yield
-    finally:
-        for part, mode in modes:
-            part.training = mode
+    with USER_CODE_LOCK:  # Threads may share the module, and torch.fx patches all modules while it traces one.
+        modes = [(part, part.training) for part in model.modules()]
+        model.eval()
+        try:
+            yield
+        finally:
+            for part, mode in modes:
+                part.training = mode
 
 
 def take(

@@ -13,7 +13,7 @@ from typing import Any, Final, Self
 
 import numpy as np
 
-from gossamer._util.code_copy import CodeCopy
+from gossamer._util.code_copy import USER_CODE_LOCK, CodeCopy
 from gossamer.rules._checking.left_out import left_out
 from gossamer.rules._drafts.declarations import Declarations
 from gossamer.rules._drafts.interface import with_interface
@@ -231,6 +231,13 @@ def load_or_draft(
 
     A study's `code` stands for the file's contents.
     """
+    with USER_CODE_LOCK:
+        return _load_or_draft(addition, source, folder, role, run, recorded, code)
+
+
+def _load_or_draft(
+    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, code: CodeCopy | None
+) -> Program:
     file, _, name = source.rpartition(":")
     path = (folder / file).resolve()
     text = read_text(path, source) if code is None else code.text
