@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from gossamer._results.comparison import Comparison
     from gossamer._results.moments import Moment
     from gossamer._testing import RunningBoard, RunningFleet
-    from gossamer.errors import ExperimentError, GossamerError
+    from gossamer.errors import ExperimentError, GossamerError, GossamerWarning
     from gossamer.experiment import Experiment
     from gossamer.record import Run
     from gossamer.rules._attack_view import AttackView
@@ -47,6 +47,7 @@ __all__ = [
     "FitResult",
     "FleetResult",
     "GossamerError",
+    "GossamerWarning",
     "Moment",
     "Run",
     "RunningBoard",
@@ -82,6 +83,7 @@ _HOMES: Final = {
     "FitResult": "gossamer._api._fit",
     "FleetResult": "gossamer._api._try",
     "GossamerError": "gossamer.errors",
+    "GossamerWarning": "gossamer.errors",
     "Moment": "gossamer._results.moments",
     "Run": "gossamer.record",
     "RunningBoard": "gossamer._testing",

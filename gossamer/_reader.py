@@ -19,6 +19,7 @@ from gossamer._results.columns import Columns, with_nan
 from gossamer._results.extra_columns import ExtraColumns, Values, extra_of
 from gossamer._results.recorded import (
     EXPERIMENT,
+    GIVEN,
     METRICS,
     Recorded,
     mean_weights,
@@ -31,6 +32,7 @@ from gossamer.place import Row
 from gossamer.report import framed, render, run_figure, write_report
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
     from gossamer.models._predicting import Predictor
@@ -41,6 +43,13 @@ _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it i
 @dataclass(frozen=True, repr=False)
 class Run(Recorded):
     """A recorded run with R complete rounds of N nodes. A notebook displays it as its report."""
+
+    mlflow_run_id: str | None = None
+    """The run's id in MLflow, if the call that returned it had `track`."""
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the model that `predict` has loaded, which cannot be pickled."""
+        return {name: value for name, value in vars(self).items() if name != "_predictor"}
 
     @property
     def privacy(self) -> dict[str, Any] | None:
@@ -58,15 +67,20 @@ class Run(Recorded):
         write_report([self], out)
         return out
 
-    def figure(self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds") -> Figure:
+    def figure(
+        self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds", *, ax: Axes | None = None
+    ) -> Figure:
         """Draw the nodes' mean score over `x`, in a band from the worst node to the best, as a matplotlib figure.
 
-        It is as wide as a column of a paper, and needs the extra `figures`. Raises GossamerError.
+        It is as wide as a column of a paper, unless it is drawn into your axes `ax`, which may hold several runs.
+        It needs the extra `figures`. Raises GossamerError.
         """
-        return run_figure(self, x)
+        return run_figure(self, x, ax)
 
     def predict(self, x: Any, node: int | Literal["mean"] | None = None, *, outputs: bool = False) -> NDArray[Any]:
         """Apply the last round's weights to unscaled samples [n, ...], in the form of the experiment's data.
+
+        `x` may also be a `Dataset` of PyTorch or Hugging Face, whose labels are ignored.
 
         Returns the data's own labels or targets: [n, ...] for one `node` or for the "mean" of the honest nodes'
         weights, and otherwise [N, n, ...]. With `outputs`, returns the last layer's outputs (logits).
@@ -74,7 +88,7 @@ class Run(Recorded):
         Raises: GossamerError.
         """
         weights = self._chosen_weights(node)
-        return self._predictor.predict(x, weights, outputs)
+        return self._predictor.predict(x, weights, outputs, self.folder / GIVEN)
 
     def load_into[Model](
         self, model: Model, node: int | Literal["mean"] | None = None, *, scaled: bool = False

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import signal
+import traceback
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
 
 from gossamer._system import IS_LINUX, IS_WINDOWS
 from gossamer.spec.constants import CORE_ERRORS
@@ -24,6 +28,21 @@ class GossamerError(Exception):
         text = f"{self.where}: {self.what}" if self.where else self.what
         separator = "" if text.endswith("\n") else "; "  # After a tool's output, the fix has its own line.
         return f"{text}{separator}{self.mend}" if self.mend else text
+
+    def _render_traceback_(self) -> list[str]:
+        """Let IPython show the caller's lines and the message, without the frames inside this package."""
+        frames = traceback.extract_tb(self.__traceback__)
+        callers = [
+            frame
+            for frame, called in pairwise(frames)
+            if _is_own(called.filename) and not _is_own(frame.filename) and frame.filename != contextlib.__file__
+        ]
+        lines = [f"in {frame.name}, line {frame.lineno}: {frame.line}" for frame in callers]
+        return [*lines, f"{type(self).__name__}: {self}", *getattr(self, "__notes__", ())]
+
+
+class GossamerWarning(UserWarning):
+    """The category of the warnings that a call with `show=False` issues, such as that messages were rejected."""
 
 
 @dataclass(frozen=True, order=True)
@@ -74,6 +93,10 @@ class CoreError(GossamerError):
         more = said.removeprefix(self.text).lstrip(":; ")
         super().__init__(f"{self.name} ({code}): {self.text}" + (f": {more}" if more else ""), where, mend)
         self.args = code, where, mend, said
+
+
+def _is_own(file: str) -> bool:
+    return Path(file).is_relative_to(Path(__file__).parent)
 
 
 def need_linux(what: str, error: type[GossamerError] = GossamerError, instead: str | None = None) -> None:

@@ -6,6 +6,7 @@ import hashlib
 import json
 import math
 import os
+import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
@@ -29,6 +30,8 @@ _WEIGHTS: Final = "gossamer.weights_sha256"
 _RECORD: Final = "gossamer.record_sha256"
 _EXPERIMENT: Final = "gossamer.experiment_sha256"
 _TRIAL: Final = "gossamer.trial"
+_PARENT: Final = "mlflow.parentRunId"
+_CREATING: Final = threading.Lock()  # Of the threads that miss an experiment, only one may create it.
 
 Curves = Mapping[str, NDArray[np.float64]]  # name -> a value a round, NaN where there is none
 
@@ -41,10 +44,13 @@ def reach(uri: str | None) -> Tracker | None:
 class Tracker:
     """Write to one experiment of an MLflow server or store. What it has already is not written again.
 
+    Without a `name`, that is MLflow's active experiment, or else "gossamer". What is written then lies beneath the
+    active run, if there is one.
+
     Raises: GossamerError, also from its methods, if MLflow is not installed or the store cannot be used.
     """
 
-    def __init__(self, uri: str, name: str = "gossamer") -> None:
+    def __init__(self, uri: str, name: str | None = None) -> None:
         os.environ.setdefault("MLFLOW_DISABLE_TELEMETRY", "true")  # it would report to its makers
         os.environ.setdefault("MLFLOW_HTTP_REQUEST_MAX_RETRIES", "2")  # else minutes pass until a server is missed
         try:
@@ -55,8 +61,14 @@ class Tracker:
         self.uri, self._entities, self._error = uri, entities, MlflowException
         with self._telling():
             self._client = MlflowClient(tracking_uri=uri)
+            active, self._parent = _active(uri) if name is None else (None, None)
+            self._experiment = active or self._named(name or os.environ.get("MLFLOW_EXPERIMENT_NAME") or "gossamer")
+
+    def _named(self, name: str) -> str:
+        """Return the id of an experiment, which is created if need be."""
+        with _CREATING:
             known = self._client.get_experiment_by_name(name)
-            self._experiment = known.experiment_id if known else self._client.create_experiment(name)
+            return str(known.experiment_id if known else self._client.create_experiment(name))
 
     def run(self, run: Run) -> str:
         """Write a recorded run; return its id there.
@@ -98,7 +110,7 @@ class Tracker:
         new = 0
         start_ms = round(datetime.now().timestamp() * 1000)
         with self._telling():
-            parent = self._find("gossamer.study", name)
+            parent = self._find("gossamer.study", name, self._parent)
             if parent is None:
                 with self._open(name, {"gossamer.study": name}, start_ms) as parent:
                     pass
@@ -106,7 +118,7 @@ class Tracker:
                 key = hashlib.sha256(f"{digest} {label}".encode()).hexdigest()  # two cases may be the same
                 if self._find(_TRIAL, key, parent):
                     continue
-                with self._open(label, {_TRIAL: key, "mlflow.parentRunId": parent}, start_ms) as identity:
+                with self._open(label, {_TRIAL: key, _PARENT: parent}, start_ms) as identity:
                     self._write(identity, experiment, curves, start_ms, 0.0)
                 new += 1
             for file in files:
@@ -134,7 +146,7 @@ class Tracker:
         except BaseException:
             self._client.set_terminated(identity, "FAILED")
             raise
-        for tag, value in tags.items():
+        for tag, value in {**({_PARENT: self._parent} if self._parent else {}), **tags}.items():
             self._client.set_tag(identity, tag, value)
         self._client.set_terminated(identity, "FINISHED")
 
@@ -153,7 +165,7 @@ class Tracker:
                 same = tags[_EXPERIMENT] == _experiment_digest(run.experiment)
             else:  # written before that tag existed, and perhaps before some options did
                 same = found.data.params.items() <= params.items()
-            if same and tags.get("gossamer.place") == run.place:
+            if same and tags.get("gossamer.place") == run.place and self._parent in (None, tags.get(_PARENT)):
                 return str(found.info.run_id)
         return None
 
@@ -187,6 +199,17 @@ class Tracker:
             self._client.log_batch(identity, params=params[first : first + 100])
         for first in range(0, len(metrics), _BATCH):
             self._client.log_batch(identity, metrics=metrics[first : first + _BATCH])
+
+
+def _active(uri: str) -> tuple[str | None, str | None]:
+    """Return the ids of the experiment and the run that the caller has made active, if they are in this store."""
+    import mlflow
+
+    if mlflow.get_tracking_uri().rstrip("/") != uri.rstrip("/"):
+        return None, None
+    if (run := mlflow.active_run()) is not None:
+        return run.info.experiment_id, run.info.run_id
+    return os.environ.get("MLFLOW_EXPERIMENT_ID"), None  # `mlflow.set_experiment` sets it.
 
 
 def _params(experiment: Experiment) -> dict[str, str]:

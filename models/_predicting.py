@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -14,6 +15,7 @@ from gossamer.job import Job
 from gossamer.models._describing import model_inputs
 from gossamer.models._inference import Inference
 from gossamer.models._rescaling import FoldingError, for_inputs, for_targets, unscaled_targets
+from gossamer.models.dataset_reader import samples_of
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32
 
@@ -26,12 +28,16 @@ class Predictor:
         self._interface = job.interface()
         self._inference = Inference(job)
 
-    def predict(self, x: Any, weights: F32, outputs: bool) -> NDArray[Any]:
-        """Return predictions, or the last layer's outputs, of weights [P] or [P, M]. Raises GossamerError."""
+    def predict(self, x: Any, weights: F32, outputs: bool, given: Path) -> NDArray[Any]:
+        """Return predictions, or the last layer's outputs, of weights [P] or [P, M].
+
+        `given` is the run's folder of inputs. Raises GossamerError.
+        """
         if (name := self._interface.prescaled_set) is not None:
             mend = "predict in a callback, which has the scaled samples (docs/experiments/studies.md)"
             mend += ", or train on your own file"
             raise GossamerError(f"the set {name!r} uses its own built-in scaling", "predict", mend)
+        x = samples_of(x, tuple(self._interface.shape), given)
         features = model_inputs(self._interface, self._experiment.network.input, x, "predict")
         if outputs:
             return self._inference.outputs(features, weights)

@@ -15,6 +15,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from gossamer._api._given import as_files, overrides, written
+from gossamer._api.spelling import python_spelling
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.models._frameworks import keras
@@ -91,6 +92,7 @@ class Export:
         return self.report
 
 
+@python_spelling
 def export(
     source: Any,
     example: Any = None,

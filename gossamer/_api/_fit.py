@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from gossamer._api._given import Given, as_files, from_here, overrides, written
 from gossamer._api._watch import choose
+from gossamer._api.spelling import python_spelling
 from gossamer._util.table import Table
 
 if TYPE_CHECKING:  # the search is imported when it is used, as it needs the compiler
@@ -60,6 +61,7 @@ class FitResult:
         return framed(page(self.found))
 
 
+@python_spelling
 def fit(
     source: Given | tuple[Any, Any],
     *,

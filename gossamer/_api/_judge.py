@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from gossamer._api._study import StudyResult
 from gossamer._api.runs import as_run
+from gossamer._api.spelling import python_spelling
 from gossamer.errors import GossamerError
 from gossamer.fleet._trial.study_report import FleetEnding
 from gossamer.fleet._trial.study_verdict import judge_fleet_study
@@ -33,6 +34,7 @@ class ScoredFleet(Protocol):
     def scores(self) -> Sequence[Score]: ...
 
 
+@python_spelling
 def judge(
     result: Run | StudyResult | ScoredFleet | str | Path,
     *,

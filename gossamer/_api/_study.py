@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from gossamer._api._given_study import written_study
 from gossamer._api._watch import choose
+from gossamer._api.spelling import python_spelling
 from gossamer._study import (
     Rank,
     chosen_settings,
@@ -152,6 +153,7 @@ class StudyResult:
         return framed(page(self.ending.description))
 
 
+@python_spelling
 def study(
     file: str | Path | Mapping[str, Any],
     *,

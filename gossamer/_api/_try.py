@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Literal, get_args
 
 from gossamer._api._given import overrides
+from gossamer._api.spelling import python_spelling
 from gossamer._util.obstacle import Obstacle
 from gossamer._util.text import aligned
 from gossamer.errors import GossamerError
@@ -52,6 +53,7 @@ class FleetResult:
         return "\n".join([*table, *score_notes(self.fleet, self.scores)])
 
 
+@python_spelling
 def try_fleet(
     fleet: str | Path,
     on: Literal["here", "emu", "chip"] = "here",

@@ -2,30 +2,38 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
+import os
 import sys
 import time
+import warnings
 from collections.abc import Sequence
+from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
 
+from gossamer._api.spelling import spelled
 from gossamer._results.standing import Scores, Standing
 from gossamer._util.text import counted
+from gossamer.errors import GossamerWarning
 from gossamer.place import Row
 from gossamer.runs.driving import Progress
 from gossamer.runs.progress import figures, finite_losses
 from gossamer.runs.watching import Terminal, Watcher
 from gossamer.spec._metric import ACCURACY, Metric
 
+# The prefix for contextlib lacks ".py", because a whole file name is not matched as a prefix.
+_LIBRARY_FILES: Final = (f"{Path(__file__).parents[1]}{os.sep}", contextlib.__file__.removesuffix(".py"))
 _EVERY_S: Final = 0.25
 _WIDTH, _HEIGHT, _POINTS = 320, 90, 300
 
 
 def choose(show: bool) -> Watcher:
-    """Choose by where this runs; `show` False: say nothing."""
+    """Choose by where this runs; without `show`, only warnings are issued."""
     if not show:
-        return Watcher()
-    return Notebook() if in_notebook() else Terminal()
+        return Quiet()
+    return Notebook() if in_notebook() else Script()
 
 
 def in_notebook() -> bool:
@@ -35,7 +43,23 @@ def in_notebook() -> bool:
     return getattr(shell, "kernel", None) is not None
 
 
-class Notebook(Terminal):
+class Quiet(Watcher):
+    """Show nothing, and leave warnings to Python's filters."""
+
+    def warn(self, text: str) -> None:
+        """Issue a warning at the caller's line."""
+        warnings.warn(spelled(text), GossamerWarning, skip_file_prefixes=_LIBRARY_FILES)
+
+
+class Script(Terminal):
+    """Write to standard error, with options spelled as Python's arguments."""
+
+    def say(self, text: str) -> None:
+        """Write a line."""
+        super().say(spelled(text))
+
+
+class Notebook(Script):
     """Show curves in the output of the cell."""
 
     def follow(self, rounds: int, done: int) -> Progress:

@@ -86,6 +86,7 @@ def _experiment() -> Schema:
     names_fleet = {"required": ["file"], "properties": {"file": {"type": "string", "pattern": r"\.toml$"}}}
     root["properties"]["experiment"]["required"].remove("rounds")
     root["properties"]["experiment"]["required"].remove("name")  # The loader takes the file's name.
+    root["required"].remove("topology")  # The loader asks for it if the policy uses a graph.
     return root | {
         "required": ["experiment", "data"],
         "if": {"properties": {"data": names_fleet}},

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
-from itertools import cycle
+from itertools import cycle, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
@@ -92,14 +92,15 @@ def _positions(axis: Axis, course: Course) -> Values:
     return np.asarray(by_node.mean(axis=1))
 
 
-def run_figure(run: Recorded, axis: Axis) -> Figure:
+def run_figure(run: Recorded, axis: Axis, ax: Axes | None = None) -> Figure:
     """Draw the nodes' mean score, in a band from the worst node to the best. Raises GossamerError."""
     history = history_of(run)
     if np.isnan(history.scores).all():
         raise RunError("has no scores to draw", str(run.folder), "let it run until its first evaluation")
     x, (known,) = along(axis, [history])
-    curve = Curve("nodes", x, np.nanmean(known, axis=1), np.nanmin(known, axis=1), np.nanmax(known, axis=1))
-    return draw_curves([curve], axis, run.metric, as_shown(run.references, "privacy" in run.info))
+    name = "nodes" if ax is None else run.folder.name
+    curve = Curve(name, x, np.nanmean(known, axis=1), np.nanmin(known, axis=1), np.nanmax(known, axis=1))
+    return draw_curves([curve], axis, run.metric, as_shown(run.references, "privacy" in run.info), ax)
 
 
 def write_run_figures(run: Recorded) -> Path:
@@ -132,24 +133,34 @@ def _is_figure(path: Path) -> bool:
     return b"Matplotlib v" in data and b"/CreationDate" not in data and b"<dc:date>" not in data
 
 
-def draw_curves(curves: Sequence[Curve], axis: Axis, metric: Metric, references: Mapping[str, float]) -> Figure:
-    """Draw curves on linear axes, with the references as level lines. Raises GossamerError."""
+def draw_curves(
+    curves: Sequence[Curve], axis: Axis, metric: Metric, references: Mapping[str, float], ax: Axes | None = None
+) -> Figure:
+    """Draw curves with the references as level lines, into `ax` or else a new figure. Raises GossamerError."""
     check_matplotlib()
-    from matplotlib.figure import Figure
     from matplotlib.ticker import MaxNLocator
 
-    figure = Figure(layout="constrained", dpi=200)
-    plot = figure.add_subplot()
-    prefix, unit = _byte_unit(curves) if axis == "bytes" else ("", 1.0)
+    from gossamer.report.shown_figure import ShownFigure
+
+    plot = ShownFigure(layout="constrained", dpi=200).add_subplot() if ax is None else ax
+    figure = plot.get_figure(root=True)
+    prefix, unit = _byte_unit(curves, plot) if axis == "bytes" else ("", 1.0)
     lines = _draw_lines(plot, curves, unit, metric)
     for name, score in references.items():
         if dashes := _REFERENCE_DASHES.get(reference_kind(name)):
             level = metric.factor * score
             lines.append(plot.axhline(level, color="0.35", linewidth=0.7, dashes=dashes, label=reference_label(name)))
+    plot.autoscale(axis="x")  # Setting a limit ends this, and `ax` may get the curves of a longer run later.
     plot.set_xlim(left=0)
     plot.xaxis.set_major_locator(MaxNLocator(6, steps=[1, 2, 5, 10], integer=axis == "rounds"))
-    plot.set_xlabel(_LABELS[axis].format(prefix), fontsize=_FONT_PT)
-    plot.set_ylabel(metric.title + (" (%)" if metric.is_fraction else ""), fontsize=_FONT_PT)
+    percent = " (%)" if metric.is_fraction else ""
+    labels = plot.set_xlabel(_LABELS[axis].format(prefix)), plot.set_ylabel(metric.title + percent)
+    if ax is not None:  # The caller's figure keeps its size and style.
+        for text in ax.legend().get_texts():
+            text.set_parse_math(False)
+        return figure
+    for label in labels:
+        label.set_fontsize(_FONT_PT)
     plot.tick_params(labelsize=_FONT_PT, length=2.5, width=0.6)
     plot.grid(color="0.9", linewidth=0.5)
     plot.spines[["top", "right"]].set_visible(False)
@@ -159,8 +170,9 @@ def draw_curves(curves: Sequence[Curve], axis: Axis, metric: Metric, references:
 
 def _draw_lines(plot: Axes, curves: Sequence[Curve], unit: float, metric: Metric) -> list[Line2D]:
     lines = []
-    styles = zip(curves, cycle(_COLOURS), cycle(_DASHES), cycle(_MARKERS), strict=False)
-    for number, (curve, colour, dashes, marker) in enumerate(styles):
+    drawn = sum(line.get_marker() in set(_MARKERS) for line in plot.lines)  # by earlier calls with the same axes
+    styles = islice(zip(cycle(_COLOURS), cycle(_DASHES), cycle(_MARKERS), strict=False), drawn, None)
+    for number, (curve, (colour, dashes, marker)) in enumerate(zip(curves, styles, strict=False)):
         x, top = curve.x / unit, 1 if metric.is_fraction else math.inf
         score, low, high = (metric.factor * one.clip(0, top) for one in (curve.score, curve.low, curve.high))
         step = max(1, len(x) // _MARKS)
@@ -193,6 +205,9 @@ def _add_legend(figure: Figure, lines: Sequence[Line2D]) -> None:
     figure.set_size_inches(_WIDTH_IN, _PLOT_HEIGHT_IN + rows * _LEGEND_ROW_IN)
 
 
-def _byte_unit(curves: Sequence[Curve]) -> tuple[str, float]:
+def _byte_unit(curves: Sequence[Curve], plot: Axes) -> tuple[str, float]:
+    """Choose the prefix and its factor. Axes that show bytes already keep theirs."""
+    units = (("G", 1e9), ("M", 1e6), ("k", 1e3))
     most = max(float(curve.x.max(initial=0)) for curve in curves)
-    return next(((prefix, unit) for prefix, unit in (("G", 1e9), ("M", 1e6)) if most >= unit), ("k", 1e3))
+    shown = [(prefix, unit) for prefix, unit in units if plot.get_xlabel() == _LABELS["bytes"].format(prefix)]
+    return [*shown, *((prefix, unit) for prefix, unit in units if most >= unit), units[-1]][0]

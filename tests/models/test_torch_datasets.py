@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api import _torch_datasets
 from gossamer._api._datasets import without_datasets
 from gossamer.errors import ExperimentError
+from gossamer.models import torch_datasets
 
 pytestmark = pytest.mark.long  # Importing PyTorch takes seconds.
 
@@ -86,7 +86,7 @@ def test_a_random_transform_is_a_recorded_warning(torch: Any, tmp_path: Path) ->
 
 
 def test_refusals(torch: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_torch_datasets, "_STREAM_MAX", 100)
+    monkeypatch.setattr(torch_datasets, "_STREAM_MAX", 100)
     endless = streamed(lambda: repeat((X[0], 0)))
     for data, said in [
         ({"x": endless}, "has not ended.*islice"),
