@@ -4,7 +4,7 @@ experiment.toml   the experiment, every default written out, with relative paths
 run.json          place, engine, versions, times, facts, warnings, references
 metrics.jsonl     one row a node a round (`gossamer.place.Row` and the round); NaN is null
 events.jsonl      what happened when
-weights.npy       the last round's weights, [P, N] float32; if the run finished or its rules failed, and they are known
+weights.npy       the last round's weights, [P, N] float32; once the run has ended or stopped, if they are known
 round_weights.f32 the weights after each round, if a class ran as ordinary Python; its port is checked against them
 model.npz         what the model's inputs and outputs mean, its frozen parameters, and a few samples for exports
 workload.json     what each node's units of work cost on a board, from which seconds and joules are modelled
@@ -111,14 +111,15 @@ class Recorder:
         self._seconds_before = float(info["seconds"])
         self._lock = lock
         self._reader: RunReader | None = None
+        self._is_interrupted = False
         with _writing(folder / METRICS):
             self._metrics = (folder / METRICS).open("ab")
 
     @classmethod
-    def create(cls, folder: Path, experiment: Experiment, place: str, engine: str) -> Self:
+    def create(cls, folder: Path, experiment: Experiment, place: str, engine: str, is_reserved: bool = False) -> Self:
         """Start a record in a folder that is new, empty, or of a run that never finished a round.
 
-        Raises: RunError if the folder holds anything else.
+        If it `is_reserved`, the caller holds its lock. Raises: RunError if the folder holds anything else.
         """
         _reserve(folder)
         info: dict[str, Any] = {
@@ -139,7 +140,8 @@ class Recorder:
         if "bits" in experiment.policy.model_fields_set:  # The recorded experiment states every option.
             info["states_bits"] = True
         resolved = experiment.resolved()
-        with _locking(folder) as lock:
+        with _locking(folder, is_reserved) as lock:
+            check_free(folder)  # Another run may have come first.
             if place == FLEET:
                 kept = resolved.kept_in(folder)
             else:
@@ -153,7 +155,7 @@ class Recorder:
         return recorder
 
     @classmethod
-    def resume(cls, folder: Path, experiment: Experiment, place: str, engine: str) -> Self:
+    def resume(cls, folder: Path, experiment: Experiment, place: str, engine: str, is_reserved: bool = False) -> Self:
         """Continue a record; a round that is not whole is cut off. The experiment may have more rounds than before.
 
         Raises: RunError if the folder holds no run, or one of another experiment, place, spec or wire version.
@@ -186,7 +188,7 @@ class Recorder:
             raise RunError(f"was recorded on {info['place']} ({info['engine']})", str(folder), "resume it there")
         if place != FLEET:
             check_page(folder / REPORT)
-        with _locking(folder) as lock:
+        with _locking(folder, is_reserved) as lock:
             ends = round_ends(folder / METRICS, recorded.experiment.nodes, check=True)
             recorder = cls(folder, resolved, info, len(ends) - 1, lock)
             recorder.truncate(recorder.committed)
@@ -212,7 +214,7 @@ class Recorder:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         try:
-            if error is not None:
+            if error is not None and not self._is_interrupted:
                 self.event("failed", error=f"{type(error).__name__}: {error}")
             self._save_info()
         except RunError:
@@ -233,9 +235,13 @@ class Recorder:
 
     def reopen(self) -> None:
         """Note that rounds will be added, also to a run that had stopped at its target."""
-        if self._info["finished"]:
-            self._info["finished"] = False
-            (self.folder / WEIGHTS).unlink(missing_ok=True)
+        self._info["finished"] = False
+        (self.folder / WEIGHTS).unlink(missing_ok=True)
+
+    def interrupt(self, why: str) -> None:
+        """Note that the run was stopped on purpose, so that the exception which ends it is no failure."""
+        self._is_interrupted = True
+        self.event("interrupted", why=why)
 
     def append(self, rows: Iterable[Row]) -> None:
         """Commit the rows of the next round, one a node in id order."""
@@ -385,22 +391,23 @@ def check_free(folder: Path) -> None:
 
 @contextmanager
 def reserved(folder: Path) -> Iterator[None]:
-    """Reserve a folder, so that `given/` can be written before the record. If no record begins, undo both.
+    """Lock a folder, so that `given/` can be written before the record. If no record begins, undo both.
 
-    A folder that has a run is left as it is. Raises RunError as `check_free`.
+    A folder that has a run is left as it is. Raises RunError as `check_free`, or if another run has the folder.
     """
     if not is_run(folder):
         _reserve(folder)
-    try:
-        yield
-    finally:
-        if not is_run(folder):
-            shutil.rmtree(folder / GIVEN, ignore_errors=True)
-            with suppress(OSError):
-                if {path.name for path in folder.iterdir()} == {STATE, LOCK}:
-                    (folder / LOCK).unlink()
-                    (folder / STATE).rmdir()
-                    folder.rmdir()
+    with _locking(folder) as lock, lock:
+        try:
+            yield
+        finally:
+            if not is_run(folder):
+                shutil.rmtree(folder / GIVEN, ignore_errors=True)
+                with suppress(OSError):
+                    if {path.name for path in folder.iterdir()} == {STATE, LOCK}:
+                        (folder / LOCK).unlink()
+                        (folder / STATE).rmdir()
+                        folder.rmdir()
 
 
 def _reserve(folder: Path) -> None:
@@ -420,12 +427,13 @@ def keep_weights(folder: Path, weights: NDArray[np.float32]) -> None:
 
 
 @contextmanager
-def _locking(folder: Path) -> Iterator[ExitStack]:
+def _locking(folder: Path, is_held: bool = False) -> Iterator[ExitStack]:
     """Keep other processes from writing to the folder until the result is closed; closes it on errors only."""
     lock = ExitStack()
     with _writing(folder / LOCK):
         try:
-            lock.enter_context(system.locked(folder / LOCK, wait=False))
+            if not is_held:
+                lock.enter_context(system.locked(folder / LOCK, wait=False))
         except BlockingIOError as error:
             mend = "wait for it, or choose another"
             raise RunError("another process is writing this run", str(folder), mend) from error

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import io
+import json
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,9 +24,10 @@ from gossamer._api._given_scaling import scaling_of_model
 from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
 from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
-from gossamer._api._stored_arrays import as_stored
+from gossamer._api._stored_arrays import as_stored, with_same_arrays
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
+from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer._util.given_form import FORM_FILE, GivenForm
 from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment import (
@@ -40,11 +43,14 @@ from gossamer.experiment._experiment_file import inherited_warnings, with_overri
 from gossamer.experiment._own_rules import CODE_KEYS
 from gossamer.experiment._public_rows import has_default_fraction
 from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
+from gossamer.experiment.shared_copies import store_copy
 from gossamer.models._axes import axes_contradict
+from gossamer.models.dataset_reader import FEATURES_FILE
 from gossamer.models.files._npz import COLUMNS_SUFFIX
 from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
-from gossamer.runs.running import RunRequest, folder_of
+from gossamer.runs.folders import folder_to_resume, new_folder
+from gossamer.runs.running import RunRequest, default_name
 from gossamer.runs.watching import Terminal
 from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
@@ -52,6 +58,7 @@ from gossamer.spec.constants import Task
 Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, its sections, or one that was read
 Options = Mapping[str, Any] | None  # by dotted key
 Sections = dict[str, dict[str, Any]]
+Warn = Callable[[str], None]
 
 _FILE: Final = "experiment.toml"
 _SCALING: Final = f"weights{SUFFIX}"  # of a Keras or PyTorch model
@@ -67,6 +74,7 @@ PATH_KEYS: Final = (
     ("time", "measured"),
 )
 ARRAY_KEYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
+_print_warning: Final = Terminal().warn
 
 
 @dataclass
@@ -78,22 +86,36 @@ class Files:
     file: Path | None = None  # of an experiment that is a file already
     warnings: list[str] = field(default_factory=list)  # about the graph and the model, which the files do not show
     may_have_words: bool = True  # as labels
+    features: list[str] = field(default_factory=list)  # the columns that were read from data sets
+    _written: dict[Path, bytes] = field(default_factory=dict)
 
     def write(self, folder: Path) -> Path:
-        """Write all; return the experiment."""
-        if self.file is not None and not self.others:
-            return self.file
-        folder.mkdir(parents=True, exist_ok=True)
-        for name in FORM_FILE, _SCALING:  # of an earlier run that failed in its first round
-            (folder / name).unlink(missing_ok=True)
+        """Write all that is not in a temporary folder yet; return the experiment."""
         for name, content in self.others.items():
-            (folder / name).write_bytes(content)
+            if self._written.get(path := folder / name) is not content:
+                folder.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(content)
+                self._written[path] = content
+        return self._write_sections(folder)
+
+    def store(self, made: Path, run: Path) -> Path:
+        """Copy the files that were written to `made` into a run's folder; return the experiment."""
+        for name in FORM_FILE, _SCALING, FEATURES_FILE:  # of an earlier run that failed in its first round
+            (run / GIVEN / name).unlink(missing_ok=True)
+        for name in self.others:
+            store_copy(made / name, run / GIVEN / name, run)
+        if self.features:
+            (run / GIVEN / FEATURES_FILE).write_text(json.dumps(self.features), "utf-8")
+        return self._write_sections(run / GIVEN)
+
+    def _write_sections(self, folder: Path) -> Path:
         if self.file is not None:
             return self.file
+        folder.mkdir(parents=True, exist_ok=True)
         (folder / _FILE).write_text(dump(self.sections), "utf-8", newline="\n")
         return folder / _FILE
 
-    def name_outputs(self, folder: Path, options: Options = None) -> None:
+    def name_outputs(self, folder: Path, options: Options = None, warn: Warn = _print_warning) -> None:
         """Find a trained model's scaling and order of classes, also for the files in a folder.
 
         Raises: ExperimentError.
@@ -105,7 +127,7 @@ class Files:
             return
         naming = name_outputs(folder / _FILE, overrides(options, folder))
         if naming.warning is not None:
-            Terminal().warn(naming.warning)
+            warn(naming.warning)
             self.warnings.append(naming.warning)
         if naming.classes is not None:
             self.sections["data"]["classes"] = list(naming.classes)
@@ -113,45 +135,62 @@ class Files:
 
 
 @contextmanager
-def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
+def placed(experiment: Given, options: Options, request: RunRequest, warn: Warn) -> Iterator[RunRequest]:
     """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
-    files = as_files(experiment, options)
+    files = as_files(experiment, options, warn)
     options = from_here(files, options)
     if files.file is not None and not files.others:
         yield replace(request, experiment=files.file, overrides=overrides(options))
         return
-    with written(files) as (path, made):
-        asked = replace(request, experiment=path, overrides=overrides(options, made))
-        loaded = load_experiment(path, asked.overrides)  # what is wrong is told before a folder is made
-        folder = folder_of(asked)
-        if files.file is None and options:  # The file must be the experiment that runs.
-            named = {key: code_name(value) if callable(value) else value for key, value in options.items()}
-            files.sections = with_overrides(path, overrides(named))
-            files.write(made)
-            # The new file no longer shows which of its options were meant for another policy.
-            request = replace(request, untold=inherited_warnings(loaded))
-        files.name_outputs(made, options)
-        request = replace(request, warnings=tuple(files.warnings))
-        if request.resume and ARRAYS_FILE in files.others:
-            files.others[ARRAYS_FILE] = as_stored(files.others[ARRAYS_FILE], [folder / GIVEN / ARRAYS_FILE])
-            files.write(made)
-        all_files = dict(files.others)
-        is_withheld = loaded.train.is_private and files.others.pop(ARRAYS_FILE, None) is not None
-        if request.resume and is_run(folder):
-            stored = files.file or folder / GIVEN / _FILE
-            asked_now = {**(options or {}), "experiment.rounds": loaded.experiment.rounds}
-            refuse_corrected(folder, stored, overrides(asked_now, folder / GIVEN), request.place_options)
-            _check_same(files, path, folder / GIVEN)
-        else:
-            check_free(folder)
-    own = folder / GIVEN
-    with _without_places(own), reserved(folder), ExitStack() as scratch:
-        if is_withheld and files.sections["data"].get("file") == ARRAYS_FILE:
-            files.sections["data"]["file"] = str(scratch.enter_context(private_arrays(all_files)))
-        file = files.write(own)
+    with ExitStack() as stack:
+        with written(files) as (path, made):
+            asked = overrides(options, made)
+            loaded = load_experiment(path, asked)  # what is wrong is told before a folder is made
+            if files.file is None and options:  # The file must be the experiment that runs.
+                named = {key: code_name(value) if callable(value) else value for key, value in options.items()}
+                files.sections = with_overrides(path, overrides(named))
+                files.write(made)
+                # The new file no longer shows which of its options were meant for another policy.
+                request = replace(request, untold=inherited_warnings(loaded))
+            files.name_outputs(made, options, warn)
+            request = replace(request, warnings=tuple(files.warnings))
+            name = default_name(request, loaded)
+            if request.out is not None:
+                folder = request.out
+            elif request.resume:
+                folder = folder_to_resume(name, load_experiment(path, asked), partial(_has_same_arrays, files))
+            else:
+                folder = stack.enter_context(new_folder(name))
+            own = folder / GIVEN
+            if request.resume and ARRAYS_FILE in files.others:
+                files.others[ARRAYS_FILE] = as_stored(files.others[ARRAYS_FILE], [own / ARRAYS_FILE])
+                files.write(made)
+            all_files = dict(files.others)
+            is_withheld = loaded.train.is_private and files.others.pop(ARRAYS_FILE, None) is not None
+            if is_resumed := request.resume and is_run(folder):
+                asked_now = {**(options or {}), "experiment.rounds": loaded.experiment.rounds}
+                refuse_corrected(folder, files.file or own / _FILE, overrides(asked_now, own), request.place_options)
+                _check_same(files, path, own)
+            else:
+                check_free(folder)
+            stack.enter_context(reserved(folder))
+            if not is_resumed:
+                check_free(folder)  # Another run may have come first.
+            if is_withheld and not is_resumed:
+                (own / ARRAYS_FILE).unlink(missing_ok=True)  # of an earlier run that ended in its first round
+            if is_withheld and files.sections["data"].get("file") == ARRAYS_FILE:
+                files.sections["data"]["file"] = str(stack.enter_context(private_arrays(all_files)))
+            file = files.store(made, folder)
+        stack.enter_context(_without_places(own))
         # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
         named = _rule_files(files) if is_run(folder) else {}
-        yield replace(request, experiment=file, overrides=overrides({**named, **(options or {})}, own), out=folder)
+        asked = overrides({**named, **(options or {})}, own)
+        yield replace(request, experiment=file, overrides=asked, out=folder, is_reserved=True)
+
+
+def _has_same_arrays(files: Files, folder: Path) -> bool:
+    content = files.others.get(ARRAYS_FILE)
+    return content is not None and any(with_same_arrays(content, [folder / GIVEN / ARRAYS_FILE]))
 
 
 def from_here(files: Files, options: Options) -> Options:
@@ -267,19 +306,19 @@ def _rules(cls: type, section: str) -> dict[str, bytes]:
     return {f"{cls.__name__}.py": text.encode()}
 
 
-def as_files(experiment: Given, options: Options = None) -> Files:
+def as_files(experiment: Given, options: Options = None, warn: Warn = _print_warning) -> Files:
     """Turn sections, or an experiment that was read, into files; so, too, the classes among options that change it.
 
     Raises: GossamerError.
     """
-    files = _as_files(experiment)
+    files = _as_files(experiment, warn)
     for key, value in (options or {}).items():
         if callable(value):
             files.others |= _file_of(value, key)
     return files
 
 
-def _as_files(experiment: Given) -> Files:
+def _as_files(experiment: Given, warn: Warn) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
@@ -290,6 +329,9 @@ def _as_files(experiment: Given) -> Files:
         return Files(values)
     sections = dict(experiment)
     files, nodes = Files({}), None
+    for name, key in {**TAGS, "topology": "kind"}.items():
+        if isinstance(sections.get(name), str | type):
+            sections[name] = {key: sections[name]}
     if "topology" in sections:
         sections["topology"], nodes = topology_options(sections["topology"], files.warnings)
     if isinstance(sections.get("boards"), list | tuple):
@@ -298,7 +340,8 @@ def _as_files(experiment: Given) -> Files:
     if isinstance(given := sections.get("data"), Mapping):
         model = sections.get("model")
         is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
-        sections["data"] = without_datasets(given, is_torch, files.warnings)
+        with USER_CODE_LOCK:  # Transforms draw from the global generators.
+            sections["data"] = without_datasets(given, is_torch, files.warnings, files.features)
     if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
         sections["data"] = _with_blank_labels(given)
     if isinstance(given := sections.get("data"), Mapping) and "shards" in given:
@@ -311,6 +354,8 @@ def _as_files(experiment: Given) -> Files:
         files.others["weights.npy"] = _npy(taken.weights)
         files.others[_SCALING] = TrainedScaling().dumps()
         files.warnings += taken.warnings
+        for warning in taken.warnings:
+            warn(warning)
     for name, section in sections.items():
         if not isinstance(section, Mapping):
             raise ExperimentError([Problem("", name, f"is {type(section).__name__}", "give a mapping of its options")])

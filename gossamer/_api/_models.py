@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer.errors import GossamerError
 from gossamer.models._frameworks import keras, keras_layers, pytorch
 from gossamer.models._frameworks.steps import NormMode, Taken
-from gossamer.runs.watching import Terminal
 
 __all__ = ["Taken", "is_model", "take"]
 
@@ -29,7 +29,8 @@ def take(
     if batch_norm not in (None, "train", "fold"):
         raise GossamerError(f"is {batch_norm!r}", "model.batch_norm", "allowed 'train', 'fold'")
     if keras.is_model(model):
-        taken = keras_layers.take(model, task, batch_norm)
+        with USER_CODE_LOCK:
+            taken = keras_layers.take(model, task, batch_norm)
     elif declared is not None:
         height, width, channels = declared
         is_signal = sample is not None and (1, *sample) == (height, channels, width)
@@ -40,6 +41,4 @@ def take(
     else:
         mend = 'write {"layers": model, "input": [height, width, channels]}'
         raise GossamerError("a PyTorch model does not declare the shape of its input", "model.input", mend)
-    for warning in taken.warnings:
-        Terminal().warn(warning)
     return taken

@@ -10,6 +10,7 @@ from gossamer._api._given import Given, as_files, from_here, overrides, placed, 
 from gossamer._api._watch import choose
 from gossamer._api.objects import without_objects
 from gossamer._api.runs import as_run
+from gossamer._api.spelling import python_spelling
 from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
@@ -20,9 +21,9 @@ from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare
 from gossamer.runs.running import RunRequest, missing_nodes, run_experiment
-from gossamer.runs.watching import Terminal
 
 
+@python_spelling
 def run(
     experiment: Given,
     on: Literal["sim", "host", "emu", "hil"] = "sim",
@@ -47,18 +48,31 @@ def run(
 ) -> Run:
     """Run an experiment and record it, as `gossamer run` does, and return the run.
 
-    `experiment` is a file, or a mapping of its tables, which may contain arrays, models and rule classes. `set`
-    overrides options, as in `{"train.lr": 0.1}`. `virtual`, `ports`, `boards`, `flash`, `wifi`, `broker` and `yes`
-    apply to `on="hil"`.
+    `experiment` is a file, or a mapping of its tables, which may contain arrays, models and rule classes:
 
-    `show=False` hides the progress. `callback` receives an `Evaluation` with all nodes' weights at each evaluation. It
-    may return a dictionary of numbers or of arrays [nodes], which become columns of the run
-    (docs/experiments/studies.md). With `stop_at`, the run finishes as soon as its mean score reaches that value.
-    `references=True` adds training on the pooled samples, and nodes alone, to `Run.references`.
+        run = gs.run({
+            "experiment": {"nodes": 8, "rounds": 20, "seed": 1},
+            "data": {"x": x, "y": y, "partition": "dirichlet"},  # or "shards": [(x, y), ...] and "test": (x, y)
+            "model": [64, 32, 10],  # layer widths, or a PyTorch or Keras model
+            "train": {"batch": 8, "local_steps": 10, "lr": 0.1},
+            "policy": "dpsgd",  # or a rules class, or {"name": ..., option: value}
+            "topology": {"kind": "ring"},  # or a networkx graph
+        })
+        print(run.final_score.mean(), run.predict(x[:5], node=0))
 
-    The first Ctrl-C finishes the round and raises KeyboardInterrupt; the same call with `resume=True` continues.
+    docs/reference/experiment-options.md lists all tables. `set` overrides options, as in `{"train.lr": 0.1}`.
+    `virtual`, `ports`, `boards`, `flash`, `wifi`, `broker` and `yes` apply to `on="hil"`.
 
-    Raises: GossamerError, with the same message as the command line.
+    `show=False` hides the progress, and issues warnings as `GossamerWarning`. `callback` receives an `Evaluation` with
+    all nodes' weights at each evaluation. It may return a dictionary of numbers or of arrays [nodes], which become
+    columns of the run (docs/experiments/studies.md). Its exceptions stop the run and reach the caller. With `stop_at`,
+    the run finishes as soon as its mean score reaches that value. `references=True` adds training on the pooled
+    samples, and nodes alone, to `Run.references`. `track` is the URI of an MLflow server or store.
+
+    The first Ctrl-C finishes the round, keeps its weights and raises KeyboardInterrupt. The same call with
+    `resume=True` continues the newest run of this experiment.
+
+    Raises: GossamerError.
     """
     bench = BenchRequest(tuple(ports), None if boards is None else Path(boards), virtual, flash, wifi, broker, yes)
     bench.check(on)
@@ -77,15 +91,15 @@ def run(
         stop_at=stop_at,
         references=references,
     )
-    with with_live_classes(), placed(experiment, set, request) as whole:
-        watcher = choose(show)
+    watcher = choose(show)
+    with with_live_classes(), placed(experiment, set, request, watcher.warn) as whole:
         ending = run_experiment(whole, watcher)
     found = ending.read()
     if not ending.finished:
         rounds = f"{found.rounds} of {counted(found.experiment.experiment.rounds, 'round')}"
-        raise KeyboardInterrupt(
-            f"interrupted after {rounds}; repeat the call with resume=True to continue: {ending.folder}"
-        )
+        again = "repeat the call with resume=True to continue, or " if ending.is_resumable else ""
+        opening = f"open it with gs.load({ending.folder.as_posix()!r})"
+        raise KeyboardInterrupt(f"interrupted after {rounds}; {again}{opening}")
     if failed := check_against_simulator(found):
         raise RunError(failed[0].message, str(ending.folder))
     missing, words = missing_nodes(ending, found)
@@ -94,12 +108,13 @@ def run(
     return found
 
 
+@python_spelling
 def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experiment:
     """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError."""
     experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
-        return prepare(path, overrides(options, folder), Terminal().warn).experiment.resolved()
+        return prepare(path, overrides(options, folder), choose(show=True).warn).experiment.resolved()
 
 
 def load(folder: str | Path) -> Run:

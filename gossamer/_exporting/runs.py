@@ -307,6 +307,8 @@ def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
         raise RunError(f"there is no node {node}", str(run.folder), f"choose one of 0 to {run.nodes - 1}, or mean")
     if not run.rounds:
         raise RunError("no round was recorded", str(run.folder), "continue it with gossamer run --resume")
+    if not run.is_finished:
+        listener.note(f"{run.folder} is unfinished, so these are its weights after {run.progress()} rounds")
     weights = run.weights()
     weights = weights_in_state(run) if weights is None else weights
     job = _job_of(run, listener, weights)

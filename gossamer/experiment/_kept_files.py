@@ -9,8 +9,9 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path, PureWindowsPath
 from typing import Any, Final
 
@@ -20,10 +21,12 @@ from gossamer.experiment._load import Tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._named_files import PATHS, with_files
 from gossamer.experiment._trained_scaling import copy_scaling
+from gossamer.experiment.shared_copies import store_copy
 
 GIVEN: Final = "given"
 ORIGIN: Final = "origin"  # The key of run.json.
 _COPIED_BYTES_MOST: Final = 10 << 20  # of the data, and of the first weights
+_Copy = Callable[[Path, Path], object]
 
 
 def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, bool]:
@@ -34,7 +37,9 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
     folder = folder.resolve()
     copies: dict[Path, Path] = {}
     for section in PATHS:
-        copies |= copy_small_files(experiment, section, folder / GIVEN / section, folder)
+        copies |= copy_small_files(
+            experiment, section, folder / GIVEN / section, folder, partial(store_copy, run=folder)
+        )
     places = []
 
     def relative(name: str) -> str:
@@ -50,7 +55,9 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
     return kept, all(place.is_relative_to(folder) for place in places)
 
 
-def copy_small_files(experiment: Experiment, section: str, target: Path, kept: Path) -> dict[Path, Path]:
+def copy_small_files(
+    experiment: Experiment, section: str, target: Path, kept: Path, copy_file: _Copy = shutil.copyfile
+) -> dict[Path, Path]:
     """Copy the files of a section of `PATHS` that do not lie in the folder `kept`; return the copy of each.
 
     Raises: OSError.
@@ -58,7 +65,8 @@ def copy_small_files(experiment: Experiment, section: str, target: Path, kept: P
     names_further_files = experiment.data.kind in (*BOX_FORMATS, "fleet")
     if section == "data" and (names_further_files or experiment.train.is_private):
         return {}
-    copies = _copy_if_small([path for path in _paths(experiment, section) if not path.is_relative_to(kept)], target)
+    outside = [path for path in _paths(experiment, section) if not path.is_relative_to(kept)]
+    copies = _copy_if_small(outside, target, copy_file)
     for weights in copies if section == "model" else ():
         copy_scaling(weights, copies[weights])
     return copies
@@ -70,7 +78,7 @@ def _paths(experiment: Experiment, section: str) -> Iterator[Path]:
         yield from map(Path, [value] if isinstance(value, str) else value)
 
 
-def _copy_if_small(paths: list[Path], target: Path) -> dict[Path, Path]:
+def _copy_if_small(paths: list[Path], target: Path, copy_file: _Copy) -> dict[Path, Path]:
     """Copy files and folders with their names and positions to each other; return the copy of each."""
     files = {file for path in paths for file in (path.rglob("*") if path.is_dir() else [path]) if file.is_file()}
     is_one_drive = len({path.anchor for path in paths}) == 1
@@ -83,7 +91,7 @@ def _copy_if_small(paths: list[Path], target: Path) -> dict[Path, Path]:
     for file in files:
         copy = target / file.relative_to(root)
         copy.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(file, copy)
+        copy_file(file, copy)
     return {path: target / path.relative_to(root) for path in paths}
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
-from dataclasses import dataclass, field
+from contextlib import ExitStack, nullcontext
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -25,12 +25,12 @@ from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
 from gossamer.report import accuracy_text, cost_lines, write_report
-from gossamer.runs._judging.runs import DIFFERS, check_nodes, lost_nodes
+from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs._metrics.classes import class_scores
 from gossamer.runs._metrics.last_scores import common_scores, last_weights
-from gossamer.runs._metrics.place import callbacks_of, measured
+from gossamer.runs._metrics.place import Stopping, callbacks_of, measured
 from gossamer.runs._private import (
     NOT_RESUMABLE,
     check_recorded_default,
@@ -40,10 +40,11 @@ from gossamer.runs._private import (
     privacy_warnings,
 )
 from gossamer.runs._profiles import check_profiles, place_misfits
-from gossamer.runs._recovering import OtherWeightsError, recover_weights
 from gossamer.runs._stopping import has_reached
 from gossamer.runs.driving import Progress, Stop, drive
+from gossamer.runs.folders import folder_to_resume, new_folder
 from gossamer.runs.jobs import load, prepare
+from gossamer.runs.last_weights import keep_after_interrupt, note_callback_stop, recovered_weights
 from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
 from gossamer.runs.watching import Serve, Watcher, in_words
 from gossamer.spec.constants import SEAL_BYTES
@@ -78,6 +79,7 @@ class RunRequest:
     untold: tuple[str, ...] = ()  # Warnings that the file does not show, and that were not given yet.
     serve: Serve | None = None  # It takes the live page's server, to keep it beyond the run.
     gives_up: Callable[[RunReader], bool] = lambda reader: False  # It is asked after each round, and interrupts.
+    is_reserved: bool = False  # The caller holds the lock of `out`.
 
     @property
     def place_options(self) -> str:
@@ -93,6 +95,7 @@ class Ending:
     finished: bool  # else interrupted, and saved
     may_lose: bool  # the experiment says that it may end without some of its nodes
     run: Run | None = field(default=None, compare=False, repr=False)  # if it has been read
+    is_resumable: bool = True
 
     def read(self) -> Run:
         """Return the record. Raises RunError."""
@@ -109,8 +112,11 @@ def run_experiment(request: RunRequest, watcher: Watcher) -> Ending:
 
 
 def _run(request: RunRequest, watcher: Watcher) -> Ending:
-    folder = folder_of(request)
-    resumed = folder if request.resume and is_run(folder) else None
+    out = request.out
+    if out is None and request.resume:
+        asked = load(request.experiment, request.overrides)
+        out = folder_to_resume(default_name(request, asked), asked)
+    resumed = out if out is not None and request.resume and is_run(out) else None
     if resumed is not None:
         from gossamer.runs._corrected import refuse_corrected
 
@@ -122,13 +128,13 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if resumed is None:
         check_recorded_default(job, request.experiment, request.overrides)
     elif job.privacy is not None:
-        check_resuming(job, folder, RunReader(folder).read().rounds == job.experiment.experiment.rounds)
+        check_resuming(job, resumed, RunReader(resumed).read().rounds == job.experiment.experiment.rounds)
     experiment, watcher.metric = job.experiment, job.task.metric
     callbacks = callbacks_of(experiment, request.on, request.callback)
     check_trusted(experiment.faults)
     tracker = reach(request.track)
-    is_done = resumed is not None and request.on != "sim" and _needs_no_round(folder, experiment, request.stop_at)
-    engine = "native" if is_done else choose_engine(request, folder, experiment, watcher)
+    is_done = resumed is not None and request.on != "sim" and _needs_no_round(resumed, experiment, request.stop_at)
+    engine = "native" if is_done else choose_engine(request, resumed, experiment, watcher)
     _note_rules(experiment, engine, watcher)
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
@@ -138,8 +144,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         watcher.say(note)
     start = Recorder.resume if request.resume else Recorder.create
     weights = None
-    with Stop(watcher.say) as stop:
-        with ExitStack() as showing, start(folder, experiment, request.on, engine) as recorder:
+    placing = new_folder(default_name(request, experiment)) if out is None else nullcontext(out)
+    with Stop(watcher.say) as stop, placing as folder:
+        with ExitStack() as showing, start(folder, experiment, request.on, engine, request.is_reserved) as recorder:
             if recorder.is_extended:
                 _carry_over(job, folder, request.on, watcher)
             if job.privacy is not None:
@@ -169,9 +176,10 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 )
                 if request.on == "hil":  # Questions and builds are no part of the run's time.
                     recorder.time_by(time.monotonic)
+                stopping = Stopping(request.callback, partial(note_callback_stop, recorder))
                 with (
                     keeping_last_good(job, recorder, request.on, engine, watcher.say),
-                    measured(opened, job, callbacks, request.on, folder, tell, workload, engine) as place,
+                    measured(opened, job, callbacks, request.on, folder, tell, workload, engine, stopping) as place,
                 ):
                     follow = partial(_follow, recorder, watcher)
                     drive(place, recorder, stop, follow, lambda rows: is_reached(rows) or request.gives_up(reader))
@@ -193,11 +201,13 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
                 if has_secret_noise(job):
                     how = NOT_RESUMABLE
                 watcher.conclude(f"interrupted after {_rounds(recorder)}; {how}")
-                return Ending(folder, finished=False, may_lose=True)
+                with stop.aborting():
+                    keep_after_interrupt(job, recorder, weights, watcher)
+                return Ending(folder, finished=False, may_lose=True, is_resumable=not (free or has_secret_noise(job)))
             with stop.aborting(), recorder.untimed():
                 if weights is None:
                     is_repeatable = experiment.experiment.pace == "lockstep" and not (resumed and has_secret_noise(job))
-                    weights = _recovered_weights(job, recorder, watcher, is_repeatable and request.on != "sim")
+                    weights = recovered_weights(job, recorder, watcher, is_repeatable and request.on != "sim")
                 if weights is not None:
                     recorder.keep(weights)
                 _score_absent_nodes(job, recorder, weights, engine, watcher)
@@ -208,7 +218,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         run = reader.read()
         _conclude(run, watcher)
     if tracker is not None:
-        watcher.conclude(f"tracked: {tracker.run(run)} at {tracker.uri}")
+        run = replace(run, mlflow_run_id=tracker.run(run))
+        watcher.conclude(f"tracked: {run.mlflow_run_id} at {tracker.uri}")
     return Ending(folder, finished=True, may_lose=experiment.may_lose_nodes(request.on), run=run)
 
 
@@ -234,22 +245,6 @@ def _keep_model(job: Job, recorder: Recorder) -> None:
     from gossamer.models._kept import dump_kept
 
     recorder.keep_model(dump_kept(job))
-
-
-def _recovered_weights(job: Job, recorder: Recorder, watcher: Watcher, is_repeatable: bool) -> F32 | None:
-    """Return the last weights where the place did not tell them, and record if a repeatable run has wrong ones."""
-    run = recorder.reader().read()
-    with suppress(RunError):  # A damaged file is replaced.
-        if (kept := run.weights()) is not None:
-            return kept
-    try:
-        with watcher.building("computing the final weights, and checking them against the nodes' CRCs"):
-            return recover_weights(run, job)
-    except (GossamerError, OSError) as error:
-        watcher.say(f"note: the run keeps no weights: {error}")
-        if isinstance(error, OtherWeightsError) and is_repeatable and not lost_nodes(run):
-            recorder.facts({**run.info["facts"], DIFFERS: True})
-        return None
 
 
 def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, engine: str, watcher: Watcher) -> None:
@@ -323,7 +318,7 @@ def build_core(where: str, watcher: Watcher, image: bytes | None = None) -> None
         twin_sim.build_core(where, image)
 
 
-def choose_engine(request: RunRequest, folder: Path, experiment: Experiment, watcher: Watcher) -> str:
+def choose_engine(request: RunRequest, resumed: Path | None, experiment: Experiment, watcher: Watcher) -> str:
     """Resolve `auto`: what the record was made with, else native where it can be built, else numpy.
 
     What is missing to run there is told now, before a record is begun.
@@ -345,8 +340,8 @@ def choose_engine(request: RunRequest, folder: Path, experiment: Experiment, wat
     from gossamer import native
 
     engine = request.engine
-    if engine == "auto" and request.resume and is_run(folder):
-        engine = recorded_engine(folder)
+    if engine == "auto" and resumed is not None:
+        engine = recorded_engine(resumed)
     if engine == "native" or free:  # free nodes have no other
         native.find_compiler()
         return "native"
@@ -358,26 +353,10 @@ def choose_engine(request: RunRequest, folder: Path, experiment: Experiment, wat
     return "numpy"
 
 
-def folder_of(request: RunRequest) -> Path:
-    """Return the folder that the run is recorded in."""
-    if request.out is not None:
-        return request.out
-    name = load(request.experiment, request.overrides).experiment.name
+def default_name(request: RunRequest, experiment: Experiment) -> str:
+    """Return the name of a run's folder if it is given none, without its number."""
     suffix = f"-{request.engine}" if request.on == "sim" and request.engine != "auto" else ""
-    return default_folder(f"{name}-{request.on}{suffix}", request.resume)
-
-
-def default_folder(name: str, resume: bool) -> Path:
-    """Return runs/<name>, with a number if taken; to resume, the newest."""
-    taken = Path("runs") / name
-    number = 1
-    while True:
-        following = Path("runs") / f"{name}-{number + 1}"
-        if resume and not following.exists():
-            return taken
-        if not resume and not taken.exists():
-            return taken
-        taken, number = following, number + 1
+    return f"{experiment.experiment.name}-{request.on}{suffix}"
 
 
 def resume_command(request: RunRequest, folder: Path) -> str:

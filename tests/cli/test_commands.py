@@ -24,7 +24,7 @@ from gossamer.experiment import Experiment
 from gossamer.place import Row
 from gossamer.record import read_run
 from gossamer.runs.progress import LineProgress, building, rate_text, waiting
-from gossamer.runs.running import build_core, default_folder
+from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
 from gossamer.timing._workload import Workload
 from tests.fakes import FakePlace, record_run
@@ -185,8 +185,9 @@ def test_folders_are_numbered_and_never_reused(places: Places, capsys: pytest.Ca
     assert main(["run", str(EXAMPLE), *SMALL, "--on", "host"]) == 0
     names = ["digits_gist-host", "digits_gist-sim-numpy", "digits_gist-sim-numpy-2"]
     assert sorted(p.name for p in Path("runs").iterdir()) == names
-    assert default_folder("digits_gist-sim-numpy", resume=True) == Path("runs/digits_gist-sim-numpy-2")
-    assert default_folder("digits_gist-sim-numpy", resume=False) == Path("runs/digits_gist-sim-numpy-3")
+    capsys.readouterr()
+    assert run("--resume") == 0 and "run folder: runs/digits_gist-sim-numpy-2\n" in capsys.readouterr().out
+    assert run() == 0 and Path("runs/digits_gist-sim-numpy-3/run.json").is_file()
     assert run("--out", "runs/digits_gist-sim-numpy") == 2
     assert mentions(capsys.readouterr().err, "holds a run", "--resume", "--out")
 

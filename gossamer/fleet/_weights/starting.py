@@ -320,6 +320,9 @@ def _of_run(folder: Path) -> Given:
         trained = load_weights(folder / "weights.npy", run.experiment.network.parameters)
     except ValueError as error:
         raise RunError("holds NaN or infinity", None, "train again with a lower train.lr") from error
+    notes = (
+        () if run.is_finished else (f"the run is unfinished, so these are its weights after {run.progress()} rounds",)
+    )
     job = inference_job(run)
     inference = Inference(job)
     x, y = inference.shards[0]
@@ -328,7 +331,8 @@ def _of_run(folder: Path) -> Given:
     if run.experiment.network.task is Task.REGRESSION:
         is_spoiled = of_mean > _MEAN_ERROR_MOST * np.median(of_nodes)
         chosen = weights[:, nodes[np.argmin(of_nodes)]] if is_spoiled else trained
-        return of_regression(run.experiment, inference, inference.with_frozen(chosen))
+        given = of_regression(run.experiment, inference, inference.with_frozen(chosen))
+        return replace(given, notes=(*notes, *given.notes))
     given = Given.of_experiment(run.experiment, job.interface(), inference.with_frozen(trained))
     if of_mean < np.median(of_nodes) - _MEAN_LOSS_MOST:
         node = nodes[np.argmax(of_nodes)]
@@ -337,4 +341,5 @@ def _of_run(folder: Path) -> Given:
             f"the nodes differ so much that the mean of their weights gets {of_mean:.1%}"
         )
         given = replace(given, weights=inference.with_frozen(weights[:, node]), notes=(note,))
-    return replace(given, samples=x, labels=None if run.experiment.train.is_private else y)
+    labels = None if run.experiment.train.is_private else y
+    return replace(given, samples=x, labels=labels, notes=(*notes, *given.notes))

@@ -1,4 +1,4 @@
-"""Load and call a user's callback; say in which line it failed, and check what it returns."""
+"""Load a user's callback; say in which line it failed, and check what it returns."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from gossamer.place import is_column_name
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs._metrics.view import Evaluation
 
-_MEND: Final = "correct the callback, then continue a run with --resume (resume=True), or repeat a study's command"
+_MEND: Final = "correct the callback, then continue a run with --resume, or repeat a study's command"
 
 
 def load_callback(section: MetricsSection) -> Callback | None:
@@ -42,12 +42,8 @@ def load_callback(section: MetricsSection) -> Callback | None:
     return naming_failures
 
 
-def call(callback: Callback, view: Evaluation) -> dict[str, Values]:
-    """Return a callback's columns for an evaluation, [N] by name.
-
-    Raises: RunError if it returns something else. Its own exceptions pass, since a caller may stop a run with them.
-    """
-    results = callback(view)
+def columns_of(callback: Callback, results: Any, view: Evaluation) -> dict[str, Values]:
+    """Return the `results` of a callback as columns, [N] by name. Raises RunError if they are something else."""
     try:
         return _columns(results, len(view.present), view.experiment.network.objective.metric.name)
     except ValueError as error:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
@@ -25,13 +26,21 @@ from gossamer.models._inference import Inference
 from gossamer.place import Place, Row, Tell
 from gossamer.record import is_run, read_run
 from gossamer.runs._metrics.built_in import BUILT_IN, Callback
-from gossamer.runs._metrics.callbacks import call, load_callback
+from gossamer.runs._metrics.callbacks import columns_of, load_callback
 from gossamer.runs._metrics.view import Evaluation, read_only, read_states
 from gossamer.spec.nn import F32
 from gossamer.timing._workload import Workload
 from gossamer.twin_sim.watching import watch
 
 _PARTED: Final = "the weights differ from the simulator's, so the extra metrics end here"
+
+
+@dataclass(frozen=True)
+class Stopping:
+    """The caller's callback, and what is told of its exception and of the weights before the round that it ends."""
+
+    callback: Callback | None = None
+    note: Callable[[BaseException, F32 | None], None] = lambda error, weights: None
 
 
 def callbacks_of(experiment: Experiment, where: str, own: Callback | None = None) -> list[Callback]:
@@ -56,6 +65,7 @@ def measured(
     tell: Tell,
     workload: Workload | None = None,
     engine: str | None = None,
+    stopping: Stopping | None = None,
 ) -> Iterator[Place]:
     """Enter a place; yield one whose rows have the callbacks' results, too. `engine` is that of the place."""
     with ExitStack() as stack:
@@ -64,7 +74,8 @@ def measured(
         if callbacks and where != "sim":
             twin_engine = "native" if native.available() else "numpy"
             twin = stack.enter_context(twin_sim.open_place(job, "sim", twin_engine, folder, workload=workload))
-        yield _Measured(place, twin, Inference(job, engine), callbacks, tell, folder) if callbacks else place
+        stopping = stopping or Stopping()
+        yield _Measured(place, twin, Inference(job, engine), callbacks, tell, folder, stopping) if callbacks else place
 
 
 class _Measured:
@@ -78,11 +89,14 @@ class _Measured:
         callbacks: Sequence[Callback],
         tell: Tell,
         folder: Path,
+        stopping: Stopping,
     ) -> None:
         job = inference.job
         self._place, self._twin, self._callbacks, self._tell = place, twin, callbacks, tell
         self._job, self._head = job, job.experiment.experiment
         self._inference = inference
+        self._stopping = stopping
+        self._earlier: F32 | None = None  # The weights after the previous round, if they were read.
         self._honest = read_only(~job.experiment.liar_mask)
         self._parted = False  # the twin no longer has the nodes' weights
         self._weights_after: Callable[[int], F32 | None] = lambda number: (twin or place).weights()
@@ -91,7 +105,7 @@ class _Measured:
             from gossamer.twin_sim.events import EventPlace
 
             assert isinstance(place, EventPlace | DraftPlace)
-            self._weights_after = place.keep_weights(self._is_evaluated)
+            self._weights_after = place.keep_weights(self._needs_weights)
         self._folder, self._scores = folder, np.full(self._head.nodes, np.nan)
         self._has_own_callback = any(callback not in BUILT_IN.values() for callback in callbacks)
         self._states_after = watch(twin or place, lambda number: self._has_own_callback and self._is_evaluated(number))
@@ -119,6 +133,8 @@ class _Measured:
         if self._twin is not None:
             for number in range(self._twin.start(first), first):
                 self._twin.round(number)
+        if first and self._needs_weights(first - 1):
+            self._earlier = self.weights()
         return first
 
     def round(self, r: int) -> Sequence[Row]:
@@ -128,8 +144,10 @@ class _Measured:
             if apart := [row["node"] for row, own in pairs if row["weights_crc"] != own["weights_crc"]]:
                 self._parted = True
                 self._tell("unmeasured", nodes=apart, why=_PARTED)
+        weights = self._weights_after(r) if self._needs_weights(r) and not self._parted else None
         if self._is_evaluated(r) and not self._parted:
-            self._measure(r, rows)
+            self._measure(r, rows, weights)
+        self._earlier = weights
         return rows
 
     def save(self) -> None:
@@ -143,8 +161,12 @@ class _Measured:
     def _is_evaluated(self, number: int) -> bool:
         return (number + 1) % self._head.eval_every == 0 or number + 1 == self._head.rounds
 
-    def _measure(self, number: int, rows: Sequence[Row]) -> None:
-        weights, present = self._weights_after(number), np.array([row["present"] for row in rows])
+    def _needs_weights(self, number: int) -> bool:
+        """Tell whether a round is evaluated, or is the last to be recorded if the callback stops the next one."""
+        return self._is_evaluated(number) or (self._stopping.callback is not None and self._is_evaluated(number + 1))
+
+    def _measure(self, number: int, rows: Sequence[Row], weights: F32 | None) -> None:
+        present = np.array([row["present"] for row in rows])
         states = self._states_after(number)
         if weights is None or not present.any():
             return
@@ -161,9 +183,17 @@ class _Measured:
 
     def _add_columns(self, view: Evaluation, rows: Sequence[Row]) -> None:
         for callback in self._callbacks:
-            for name, values in call(callback, view).items():
+            for name, values in columns_of(callback, self._call(callback, view), view).items():
                 for row, value in zip(rows, np.broadcast_to(values, len(rows)).tolist(), strict=True):
                     extra = row.setdefault("extra", {})
                     if name in extra:
                         raise RunError(f"two metrics are named {name!r}", "callback", "rename yours, then resume")
                     extra[name] = value if row["present"] else float("nan")
+
+    def _call(self, callback: Callback, view: Evaluation) -> Any:
+        try:
+            return callback(view)
+        except BaseException as error:
+            if callback is self._stopping.callback:
+                self._stopping.note(error, self._earlier)
+            raise
