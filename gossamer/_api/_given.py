@@ -25,6 +25,7 @@ from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
 from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
 from gossamer._api._stored_arrays import as_stored, with_same_arrays
+from gossamer._api._watch import warn
 from gossamer._results.longer import is_longer
 from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer._util.code_copy import USER_CODE_LOCK
@@ -51,14 +52,12 @@ from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
 from gossamer.runs._corrected import refuse_corrected
 from gossamer.runs.folders import folder_to_resume, new_folder
 from gossamer.runs.running import RunRequest, default_name
-from gossamer.runs.watching import Terminal
 from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
 
 Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, its sections, or one that was read
 Options = Mapping[str, Any] | None  # by dotted key
 Sections = dict[str, dict[str, Any]]
-Warn = Callable[[str], None]
 
 _FILE: Final = "experiment.toml"
 _SCALING: Final = f"weights{SUFFIX}"  # of a Keras or PyTorch model
@@ -74,7 +73,6 @@ PATH_KEYS: Final = (
     ("time", "measured"),
 )
 ARRAY_KEYS: Final = {"x", "y", "shards", "test"}  # of [data], which files do not have
-_print_warning: Final = Terminal().warn
 
 
 @dataclass
@@ -115,7 +113,7 @@ class Files:
         (folder / _FILE).write_text(dump(self.sections), "utf-8", newline="\n")
         return folder / _FILE
 
-    def name_outputs(self, folder: Path, options: Options = None, warn: Warn = _print_warning) -> None:
+    def name_outputs(self, folder: Path, options: Options = None) -> None:
         """Find a trained model's scaling and order of classes, also for the files in a folder.
 
         Raises: ExperimentError.
@@ -135,9 +133,9 @@ class Files:
 
 
 @contextmanager
-def placed(experiment: Given, options: Options, request: RunRequest, warn: Warn) -> Iterator[RunRequest]:
+def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
     """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
-    files = as_files(experiment, options, warn)
+    files = as_files(experiment, options)
     options = from_here(files, options)
     if files.file is not None and not files.others:
         yield replace(request, experiment=files.file, overrides=overrides(options))
@@ -152,7 +150,9 @@ def placed(experiment: Given, options: Options, request: RunRequest, warn: Warn)
                 files.write(made)
                 # The new file no longer shows which of its options were meant for another policy.
                 request = replace(request, untold=inherited_warnings(loaded))
-            files.name_outputs(made, options, warn)
+            if ARRAYS_FILE in files.others and not request.resume:  # Each later load would hash the samples again.
+                options = {**(options or {}), "data.sha256": loaded.data.sha256}
+            files.name_outputs(made, options)
             request = replace(request, warnings=tuple(files.warnings))
             name = default_name(request, loaded)
             if request.out is not None:
@@ -306,19 +306,19 @@ def _rules(cls: type, section: str) -> dict[str, bytes]:
     return {f"{cls.__name__}.py": text.encode()}
 
 
-def as_files(experiment: Given, options: Options = None, warn: Warn = _print_warning) -> Files:
+def as_files(experiment: Given, options: Options = None) -> Files:
     """Turn sections, or an experiment that was read, into files; so, too, the classes among options that change it.
 
     Raises: GossamerError.
     """
-    files = _as_files(experiment, warn)
+    files = _as_files(experiment)
     for key, value in (options or {}).items():
         if callable(value):
             files.others |= _file_of(value, key)
     return files
 
 
-def _as_files(experiment: Given, warn: Warn) -> Files:
+def _as_files(experiment: Given) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
-from gossamer._api._watch import choose
+from gossamer._api._watch import warn, watching
 from gossamer._api.objects import without_objects
 from gossamer._api.runs import as_run
 from gossamer._api.spelling import python_spelling
@@ -91,8 +91,7 @@ def run(
         stop_at=stop_at,
         references=references,
     )
-    watcher = choose(show)
-    with with_live_classes(), placed(experiment, set, request, watcher.warn) as whole:
+    with watching(show) as watcher, with_live_classes(), placed(experiment, set, request) as whole:
         ending = run_experiment(whole, watcher)
     found = ending.read()
     if not ending.finished:
@@ -114,7 +113,7 @@ def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experim
     experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
-        return prepare(path, overrides(options, folder), choose(show=True).warn).experiment.resolved()
+        return prepare(path, overrides(options, folder), warn).experiment.resolved()
 
 
 def load(folder: str | Path) -> Run:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from gossamer._api._given_study import written_study
-from gossamer._api._watch import choose
+from gossamer._api._watch import choose, watching
 from gossamer._api.spelling import python_spelling
 from gossamer._study import (
     Rank,
@@ -178,7 +178,7 @@ def study(
     request = StudyRequest(Path(), folders[0], folders[1], jobs, engine, ray_address, track)
     if not isinstance(file, Mapping):
         return _run(replace(request, study=Path(file)), show)
-    with written_study(file, request.out) as (path, folder):
+    with watching(show), written_study(file, request.out) as (path, folder):
         return _run(replace(request, study=path, out=folder), show)
 
 

@@ -8,7 +8,8 @@ import os
 import sys
 import time
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextvars import ContextVar
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
@@ -25,6 +26,7 @@ from gossamer.spec._metric import ACCURACY, Metric
 
 # The prefix for contextlib lacks ".py", because a whole file name is not matched as a prefix.
 _LIBRARY_FILES: Final = (f"{Path(__file__).parents[1]}{os.sep}", contextlib.__file__.removesuffix(".py"))
+_WATCHER: Final[ContextVar[Watcher]] = ContextVar("watcher")
 _EVERY_S: Final = 0.25
 _WIDTH, _HEIGHT, _POINTS = 320, 90, 300
 
@@ -34,6 +36,21 @@ def choose(show: bool) -> Watcher:
     if not show:
         return Quiet()
     return Notebook() if in_notebook() else Script()
+
+
+@contextlib.contextmanager
+def watching(show: bool) -> Iterator[Watcher]:
+    """Choose a watcher, which also gets what `warn` is given within the block."""
+    token = _WATCHER.set(watcher := choose(show))
+    try:
+        yield watcher
+    finally:
+        _WATCHER.reset(token)
+
+
+def warn(text: str) -> None:
+    """Give a warning to the watcher of the present call, or else print it."""
+    _WATCHER.get(Script()).warn(text)
 
 
 def in_notebook() -> bool:

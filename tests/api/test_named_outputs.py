@@ -40,10 +40,11 @@ def run(given: dict[str, Any], **options: Any) -> gs.Run:
     return gs.run(given, out="run", engine="numpy", show=False, **options)
 
 
-def test_a_run_matches_the_outputs_says_so_and_resumes(capfd: pytest.CaptureFixture[str]) -> None:
-    done = run(experiment())
+def test_a_run_matches_the_outputs_says_so_and_resumes() -> None:
+    with pytest.warns(gs.GossamerWarning) as caught:
+        done = run(experiment())
     assert done.experiment.data.classes == OUTPUTS
-    assert mentions(done.warnings, '["open", "pointer", "close"]') and "pointer" in capfd.readouterr().err
+    assert mentions(done.warnings, '["open", "pointer", "close"]') and "pointer" in str(caught[0].message)
     assert run(experiment(), resume=True, set={"experiment.rounds": 2}).rounds == 2
 
 

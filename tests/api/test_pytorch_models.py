@@ -137,11 +137,10 @@ def test_the_last_activation_is_left_to_the_loss_that_has_it() -> None:
         take(nn.Sequential(nn.Flatten(), nn.Linear(8, 8)), (2, 2, 2), None, "autoencoder")
 
 
-def test_untrained_statistics_are_warned_of(capsys: pytest.CaptureFixture[str]) -> None:
-    take(pretrained(signal()), (3, 21), None, "classification", "fold")
-    assert not capsys.readouterr().err
-    take(signal(), (3, 21), None, "classification")
-    assert mentions(capsys.readouterr().err, "normalization '7' has", "no data")  # the one without a scale and offset
+def test_untrained_statistics_are_warned_of() -> None:
+    assert not take(pretrained(signal()), (3, 21), None, "classification", "fold").warnings
+    warnings = take(signal(), (3, 21), None, "classification").warnings
+    assert mentions(warnings, "normalization '7' has", "no data")  # the one without a scale and offset
 
 
 def test_nodes_train_only_the_head_of_a_pretrained_module(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import linecache
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -123,10 +124,11 @@ def test_errors_have_the_words_of_the_command_line(capsys: pytest.CaptureFixture
     with pytest.raises(gs.ExperimentError) as caught:
         small(set={"train.lr": "x", "link.los": 1})
     assert main(["run", str(EXAMPLE), "--set", 'train.lr="x"', "--set", "link.los=1"]) == 2
-    assert capsys.readouterr().err == "".join(f"error: {line}\n" for line in str(caught.value).splitlines())
+    printed = re.sub(r"error: --set \S+", "set:", capsys.readouterr().err)
+    assert printed == f"{caught.value}\n"
     with pytest.raises(gs.GossamerError, match="^none: holds no run; give the folder"):
         gs.load("none")
-    with pytest.raises(gs.GossamerError, match="apply to --on hil, not --on sim"):
+    with pytest.raises(gs.GossamerError, match='apply to on="hil", not on="sim"'):
         small(virtual=3)
 
 

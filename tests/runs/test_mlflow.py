@@ -5,6 +5,8 @@ from __future__ import annotations
 import hashlib
 import importlib.util
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -147,3 +149,35 @@ def test_runs_with_equal_metrics_are_told_apart_by_their_experiments(tmp_path: P
     for identity in identities:  # as older versions wrote them
         MlflowClient(tracking_uri=store).delete_tag(identity, "gossamer.experiment_sha256")
     assert [tracker.run(run) for run in runs] == identities and len(found(store)) == 2
+
+
+ACTIVE = """
+import json, sys
+import mlflow
+import gossamer as gs
+
+example, store, other = sys.argv[1:]
+options = {"experiment.nodes": 5, "experiment.rounds": 1, "train.local_steps": 1, "topology.degree": 2}
+
+def logged(uri):
+    identity = gs.run(example, set=options, engine="numpy", track=uri, show=False).mlflow_run_id
+    run = (client := mlflow.MlflowClient(uri)).get_run(identity)
+    return client.get_experiment(run.info.experiment_id).name, run.data.tags.get("mlflow.parentRunId")
+
+mlflow.set_tracking_uri(store)
+mlflow.set_experiment("mine")
+found = [logged(store)]
+with mlflow.start_run() as active:
+    found += [logged(store), logged(other)]
+print(json.dumps([active.info.run_id, found]))
+"""
+
+
+@pytest.mark.long
+@needs_mlflow
+def test_a_run_joins_the_active_experiment_and_run_of_its_store(tmp_path: Path, store: str) -> None:
+    command = [sys.executable, "-c", ACTIVE, str(EXAMPLE), store, (tmp_path / "other").as_uri()]  # MLflow has globals.
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    active, logged = json.loads(done.stdout.splitlines()[-1])
+    assert logged == [["mine", None], ["mine", active], ["gossamer", None]]
