@@ -28,6 +28,7 @@ from gossamer.experiment import (
     RulesPolicy,
     Section,
 )
+from gossamer.experiment._experiment_file import POLICIES_WITHOUT_GRAPH
 from gossamer.fleet._config.board import BoardKind
 from gossamer.fleet._config.config import POLICY_DEFAULTS, FleetConfig
 from gossamer.fleet._config.defaults import CAMERA_SWITCHES
@@ -86,11 +87,18 @@ def _experiment() -> Schema:
     names_fleet = {"required": ["file"], "properties": {"file": {"type": "string", "pattern": r"\.toml$"}}}
     root["properties"]["experiment"]["required"].remove("rounds")
     root["properties"]["experiment"]["required"].remove("name")  # The loader takes the file's name.
-    root["required"].remove("topology")  # The loader asks for it if the policy uses a graph.
+    root["required"].remove("topology")
+    # Only the loader can tell whether a class of the user's uses the graph.
+    without_graph = {"properties": {"name": {"anyOf": [{"enum": list(POLICIES_WITHOUT_GRAPH)}, {"pattern": ":"}]}}}
+    is_alone = {"properties": {"nodes": {"const": 1}}}
+    topology = {
+        "if": {"anyOf": [{"properties": {"policy": without_graph}}, {"properties": {"experiment": is_alone}}]},
+        "else": {"required": ["topology"]},
+    }
     return root | {
         "required": ["experiment", "data"],
         "if": {"properties": {"data": names_fleet}},
-        "else": {"required": root["required"], "properties": {"experiment": {"required": ["rounds"]}}},
+        "else": {"required": root["required"], "properties": {"experiment": {"required": ["rounds"]}}, **topology},
     }
 
 

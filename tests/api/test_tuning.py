@@ -192,6 +192,7 @@ def next_scale():
 """
 
 
+@pytest.mark.long
 def test_drafts_in_threads_have_the_bits_of_runs_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "path", list(sys.path))
     Path("noisy.py").write_text(NOISY)
@@ -298,6 +299,7 @@ def test_a_file_system_without_hard_links_gets_copies(monkeypatch: pytest.Monkey
     assert sorted(path.name for path in second.iterdir()) == ["data.npz", "experiment.toml"]
 
 
+@pytest.mark.long
 def test_a_private_run_drops_the_samples_of_a_run_whose_folder_it_takes() -> None:
     pytest.importorskip("dp_accounting")
     with pytest.raises(LookupError):

@@ -68,7 +68,8 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_y=np.arange(2),
     )
     monkeypatch.setattr("gossamer.models._kept.dump_kept", lambda job: b"")
-    monkeypatch.setattr("gossamer.runs.running._recovered_weights", lambda *_: None)  # Fake nodes have none.
+    for module in "running", "last_weights":  # Fake nodes have none.
+        monkeypatch.setattr(f"gossamer.runs.{module}.recovered_weights", lambda *_, **__: None)
     monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)
     monkeypatch.setattr("gossamer.models.prepare", prepare)
     monkeypatch.setattr("gossamer.twin_sim.open_place", result.open_place)
