@@ -192,6 +192,17 @@ def test_situations_and_a_tuned_grid_take_objects(capsys):
     assert "has no experiment for the case 'a' with the seed 3" in capsys.readouterr().err
 
 
+def test_a_grid_takes_arrays_of_weights_and_of_samples_beside_plain_values():
+    weights = np.linspace(-1, 1, 15, dtype=np.float32)
+    split = np.where(np.arange(120) < 90, "train", "test")
+    options = {"data.scaling": "none", "data.split": split, "model.layers": lambda: [4, 3]}
+    study = study_of(BASE, 1, {"set": options}, grid={"model.weights": [weights, -weights], "data.validation": [0.1]})
+    name = 'model.weights="weights 2", data.validation=0.1'
+    assert study.table["case"][1] == name
+    data = {"x": X, "y": Y, "scaling": "none", "split": split, "validation": 0.1}
+    assert gs.compare(alone(1, data=data, model={"layers": [4, 3], "weights": -weights}), study.run(name, 1)).agree
+
+
 def test_objects_replace_options_of_a_file_in_another_folder():
     Path("there").mkdir()
     np.savez("there/samples.npz", x=X, y=Y)
