@@ -60,6 +60,13 @@ def test_a_hidden_run_warns_at_the_callers_line(capsys: pytest.CaptureFixture[st
     assert {one.filename for one in caught} == {__file__} and capsys.readouterr() == ("", "")
 
 
+@pytest.mark.long
+def test_a_hidden_study_warns_too() -> None:
+    tables = {"study": {"experiment": sections(topology="line"), "seeds": 1, "references": False}}
+    with pytest.warns(gs.GossamerWarning, match="topology.kind"):
+        gs.study(tables, jobs=1, show=False)
+
+
 @pytest.mark.parametrize("policy", ["fedavg", "local", "epidemic"])
 def test_a_policy_without_a_graph_needs_no_topology(policy: str) -> None:
     without = {name: table for name, table in sections(policy=policy).items() if name != "topology"}

@@ -66,7 +66,10 @@ def write_file(experiment: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(("every", "stopped"), [(1, 2), (3, 5)])
-def test_a_callback_raises_its_own_exception_and_the_run_keeps_the_round_before(every: int, stopped: int) -> None:
+def test_a_callback_raises_its_own_exception_and_the_run_keeps_the_round_before(
+    every: int, stopped: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("gossamer.runs.driving.SAVE_EVERY_S", 0.0)  # Resuming then repeats no round.
     error, experiment = LookupError("enough"), lasting(9, eval_every=every)
     with pytest.raises(LookupError) as raised:
         small(experiment, callback=raising_in(stopped, error), out="pruned")
@@ -354,7 +357,7 @@ def test_resuming_finds_the_newest_run_of_its_experiment() -> None:
 
 def test_the_command_resumes_by_age_and_not_by_number(monkeypatch: pytest.MonkeyPatch) -> None:
     write_file(lasting(4))
-    for day, rate in enumerate([0.3, 0.1, 0.2, 0.1], 1):
+    for day, rate in enumerate([0.3, 0.1, 0.2, 0.1, 0.4], 1):
         if day == 4:
             shutil.rmtree("runs/e-sim-numpy")
         monkeypatch.setattr("gossamer.record._now", lambda day=day: f"2030-01-0{day}T00:00:00+00:00")

@@ -82,7 +82,7 @@ def test_a_folder_is_judged_like_its_run(capsys: pytest.CaptureFixture[str]) -> 
     ]
     assert gs.judge("a", min_accuracy=0.94, equal_to=shutil.copytree("a", "copy"))
     assert not (verdict := gs.judge(gs.load("a"), min_accuracy=0.95)) and verdict.failures == [missed]
-    with pytest.raises(gs.GossamerError, match="--min-found: does not apply to a run"):
+    with pytest.raises(gs.GossamerError, match="`min_found`: does not apply to a run"):
         gs.judge("a", min_found=0.5)
     assert main(["run", "a", "--set", "train.lr=1"]) == 2
 
