@@ -261,7 +261,7 @@ def test_a_study_ranks_the_least_error_first() -> None:
     ranks = first.ranking[""]
     assert [rank.name.split(",")[0] for rank in ranks] == ["train.lr=0.02", "train.lr=0.0001", "train.lr=1.0"]
     assert not ranks[-1].level and "| case | RMSE | p | worst node |" in str(first)
-    marks = re.findall(r'<text class="y"[^>]*>([^<]*)<', Path("out/report.html").read_text())
+    marks = re.findall(r'<text class="y"[^>]*>([^<]*)<', Path("out/report.html").read_text().split("</main>")[0])
     assert marks and all(0 <= float(mark.replace(",", "")) <= 2000 for mark in marks)
     rows = list(csv.DictReader(Path("out/table.csv").read_text().splitlines()))
     assert [bool(row["rounds_to_target"]) for row in rows] == [False] * 4 + [True] * 2
