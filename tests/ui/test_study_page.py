@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import csv
 import json
+import os
 import re
 import socket
 import subprocess
@@ -91,8 +92,11 @@ def test_the_live_pages_show_what_the_report_shows(tmp_path, monkeypatch):
                     tab.get_by_text("0 of 8 validation runs are done").wait_for()
                 if text.startswith("[1/8]") and "train.lr" not in text:
                     tab.get_by_text("1 of 8 runs are done").wait_for()
+                    assert "being trained" not in tab.inner_text("main")
                     tab.locator("#trial-0 summary").click()
                     tab.locator("#trial-0 svg").first.press("Home")
+                if text.startswith("training the baselines"):
+                    tab.get_by_text("being trained").wait_for()
 
         def look():
             tab.locator(".ended").wait_for()
@@ -195,6 +199,7 @@ def test_a_study_that_was_killed_is_not_waited_for(tmp_path, monkeypatch):
     file, statuses = write(tmp_path, seeds="1"), []
     monkeypatch.setattr(studying, "run_trial", lambda *_: statuses.append(Path("out/status.json").read_text()) or "no")
     run_study(request(file), Watcher())
+    assert json.loads(statuses[0])["process"] == [socket.gethostname(), os.getpid()]
     with subprocess.Popen([sys.executable, "-c", ""]) as ended:
         pass
     for host, is_known in (socket.gethostname(), True), ("another machine", False):
