@@ -22,7 +22,8 @@ class EarlyEnd:
 def early_end(run: Recorded, events: Sequence[Mapping[str, Any]]) -> EarlyEnd | None:
     """Return how a run ended early; None if it is finished, or has recorded no end and may still be running."""
     # A fleet's watcher records no start, but the events of its boards show that it runs again.
-    last = next((one for one in reversed(events) if one.get("event") in _STARTS_AND_ENDS or "board" in one), {})
+    marks = [one for one in events if one.get("event") in _STARTS_AND_ENDS or "board" in one]
+    last = marks[-1] if marks else {}
     if run.info.get("finished") or last.get("event") not in ("interrupted", "failed"):
         return None
     if last.get("round", 0) < run.rounds:

@@ -9,10 +9,11 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from gossamer._results.learning import pooled_warnings
-from gossamer._study._file import Trial, options_line
+from gossamer._study._file import Trial
 from gossamer._study._references import References, reference_means
 from gossamer._study._results import Outcome
 from gossamer._study._text import in_line
+from gossamer._study.combinations import options_line
 from gossamer._study.fixed import fixed_notes
 from gossamer._util.statistics import Interval, Rank, one_interval, rank
 from gossamer.experiment import idle_options, shared_idle_options

@@ -68,7 +68,7 @@ class Series:
         """Keep at most `points` rounds of what `spread` returned."""
         x = measured_rounds(spreads, points)
         mean, least, greatest, low, high = spreads.T.take(x, axis=1)
-        step = thinning_step(np.count_nonzero(~np.isnan(spreads[:, 0])), points)
+        step = thinning_step(int(np.count_nonzero(~np.isnan(spreads[:, 0]))), points)
         return cls(name, color, x, mean, least, greatest, low, high, step)
 
 
