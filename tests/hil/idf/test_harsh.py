@@ -22,7 +22,7 @@ from gossamer.errors import RunError
 from gossamer.hil.networked import NetworkedPlace
 from gossamer.job import Job
 from gossamer.link.mqtt import Client, MqttCarrier
-from gossamer.native import FAST, FIRMWARE, core_sources, declarations, shared_library
+from gossamer.native import FIRMWARE, core_sources, declarations, shared_library
 from gossamer.native._plan import memory_plan
 from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from tests.conformance.test_equal import first_difference, run
@@ -213,7 +213,7 @@ def test_random_trouble_at_a_broker(
 @needs_mosquitto
 @pytest.mark.parametrize(
     ("mtu", "samples", "spare_bytes"),
-    [(1024, 20, -6900), (8192, 20, 100), (8192, 200, 100)],
+    [(1024, 20, -700), (8192, 20, 100), (8192, 200, 100)],
     ids=["send", "encrypt", "decrypt"],
 )
 def test_a_node_that_runs_out_of_memory_says_so(
@@ -222,10 +222,11 @@ def test_a_node_that_runs_out_of_memory_says_so(
     """The nodes have the memory to send HELLO, but not for a full frame, which Mbed TLS copies twice."""
     sections = {"data": {"samples_per_node": samples}, "policy": {"bits": 32}, "link": {"mtu_bytes": mtu}}
     job = small_job(tmp_path, nodes=2, model={"layers": [64, 32, 10]}, **sections)
-    # The node's core is compiled for this PC, so its scratch depends on the width of the vectors.
+    # The scratch depends on the width of the vectors, so this library has the flags of the node's core.
     port = FIRMWARE / "port/native"
     sources = [*core_sources(), *sorted(port.glob("*.c"))]
-    parts = memory_plan(job.image, 0, shared_library("pc-arena", sources, declarations(port / "gs_native.h"), FAST))
+    library = shared_library("pc-arena", sources, declarations(port / "gs_native.h"), ["-O1"])
+    parts = memory_plan(job.image, 0, library)
     buffers_bytes, wifi_bytes, sending_bytes = 4 * (mtu + 36) + 28 * (mtu + 40), 50_000, 5760
     taken_bytes = sum(parts.values()) - parts["node"] + buffers_bytes + wifi_bytes + sending_bytes
     monkeypatch.setenv("STUB_RAM", str(taken_bytes + spare_bytes))
