@@ -33,6 +33,7 @@ from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
 from gossamer.runs.trials import open_trial
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
     from gossamer.record import Run
@@ -118,15 +119,19 @@ class StudyResult:
         return chosen_settings(self.ending.found)
 
     def figure(
-        self, x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds", situation: str | None = None
+        self,
+        x: Literal["rounds", "bytes", "seconds", "joules"] = "rounds",
+        situation: str | None = None,
+        *,
+        ax: Axes | None = None,
     ) -> Figure:
         """Draw each case's mean score over `x`, with its 95 % interval over seeds, as a matplotlib figure.
 
         It is as wide as a column of a paper, and needs the extra `figures`. If there are several, `situation` is a
-        key of `ranking`. Raises GossamerError.
+        key of `ranking`. With `ax`, it draws into those axes instead. Raises GossamerError.
         """
         ending = self._of_experiments("figures")
-        return study_figure(ending.study, ending.found, ending.references, situation, x)
+        return study_figure(ending.study, ending.found, ending.references, situation, x, ax)
 
     def latex(self) -> str:
         """Return the ranking as a LaTeX `tabular`, as in `ranking.tex`. Raises GossamerError for a fleet."""
@@ -167,9 +172,10 @@ def study(
 ) -> StudyResult:
     """Run a study as `gossamer study` does, skipping the trials that already have a result.
 
-    `file` can also be a mapping of the study's tables. Its experiments may then be all that `run` takes, and its
-    options may be rule classes. They are written to the folder `given` among the results, but without the samples if
-    any case trains privately. A study without a name gets a folder that is named after its experiment and its `set`.
+    `file` can also be a mapping of the study's tables. Its experiments, `set` and `grid` may then have all that
+    `run` takes, and a model or shards that are a function of the seed differ between seeds. They are written to the
+    folder `given` among the results, but without the samples if any case trains privately. A study without a name
+    gets a folder that is named after its experiment and its `set`.
 
     `jobs` is the number of parallel trials; the default is one per core. Trials run in separate processes, so a script
     must call this under `if __name__ == "__main__":`. Raises GossamerError.

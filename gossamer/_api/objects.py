@@ -78,7 +78,8 @@ def _changed(section: str, table: Any, own: Mapping[str, Any]) -> Any:
         return lambda seed: _changed(section, _called(table, seed), own)
     if not isinstance(table, Mapping):
         return {"layers": table, **own} if section == "model" else table
-    if _is_function(shards := own.get("shards")):
+    shards: Any = own.get("shards")
+    if _is_function(shards):
         return lambda seed: _changed(section, table, {**own, "shards": _called(shards, seed)})
     left: set[str] = set()
     if own.keys() & {"x", "shards"}:

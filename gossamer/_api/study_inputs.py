@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import shutil
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,6 +16,7 @@ from gossamer._api._stored_arrays import with_same_arrays
 from gossamer._util.files import write_changed
 from gossamer._util.given_form import FORM_FILE
 from gossamer.experiment import dump
+from gossamer.models.dataset_reader import FEATURES_FILE
 
 
 @dataclass(frozen=True)
@@ -65,6 +67,9 @@ class Inputs:
             contents[draft.path.name] = dump(draft.files.sections | {"data": data}).encode()
             del contents[ARRAYS_FILE]
         write_changed(folder, contents)
+        if features := draft.files.features:  # It lies beside the samples, and is in no hash.
+            beside = folder if ARRAYS_FILE in contents or stored is None else stored.parent
+            write_changed(beside, {FEATURES_FILE: json.dumps(features).encode()})
         shutil.rmtree(draft.path.parent)
         return folder / draft.path.name
 

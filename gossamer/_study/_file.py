@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -56,6 +56,7 @@ class Trial:
     is_local: bool = False  # scored on each node's own test samples
     setting: Options = field(default_factory=dict)  # of its case's own grid
     tuned_case: str = ""  # the case of which it is a candidate, as long as no setting has been chosen
+    objects: Mapping[str, str] = field(default_factory=dict)  # The labels of its values from Python, by option.
     mirror: Path | None = None  # While the study runs, this folder has the copies of its data and weights.
 
     @property
@@ -291,6 +292,7 @@ def _drawn(path: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
         options = {**whole, **one.options, seed_key: one.seed}
         overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
         trial = Trial(one.name, one.situation, one.seed, _NOT_LOADED, path.parent / source, overrides, case.place)
+        trial = replace(trial, objects=one.objects)
         if one.setting:
             label = f"{one.name}, {options_line(one.setting)}"
             trial = replace(trial, case=label, setting=one.setting, tuned_case=one.name)

@@ -23,12 +23,15 @@ from gossamer.report import Axis, Curve, along, draw_curves, write_figures
 from gossamer.spec._metric import Metric
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 _NAME_LETTERS = 80
 
 
-def study_figure(study: Study, found: Found, references: References, where: str | None, axis: Axis) -> Figure:
+def study_figure(
+    study: Study, found: Found, references: References, where: str | None, axis: Axis, ax: Axes | None = None
+) -> Figure:
     """Draw one situation, which need not be named if it is the only one. Raises GossamerError."""
     groups = grouped(found)
     if where is None and len(groups) == 1:
@@ -37,7 +40,8 @@ def study_figure(study: Study, found: Found, references: References, where: str 
         fix = f"name one of {', '.join(map(repr, groups))}" if groups else "correct the trials that failed"
         raise GossamerError("a figure shows one situation that has results", study.name, fix)
     curves = [_curve(name, own, axis) for name, own in groups[where].items()]
-    return draw_curves(curves, axis, study.metric, as_shown(reference_means(references, where), has_privacy(found)))
+    baselines = as_shown(reference_means(references, where), has_privacy(found))
+    return draw_curves(curves, axis, study.metric, baselines, ax)
 
 
 def write_study_figures(study: Study, found: Found, references: References, folder: Path) -> None:

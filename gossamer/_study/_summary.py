@@ -25,6 +25,7 @@ from gossamer._study._report import (
     ranking,
     setting_lines,
     warnings_of,
+    with_common_seeds,
     worst_heading,
     write_cost,
     write_p,
@@ -64,7 +65,8 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
     extra = extra_names(found)
     names += map(extra_heading, extra)
     across = len({trial.place for trial, _ in found}) > 1
-    for where, cases in grouped(found).items():
+    for where, all_seeds in grouped(found).items():
+        cases = with_common_seeds(all_seeds)
         first = next(iter(cases))
         own_names = [*names, f"same bits as {in_markdown(first)}"] if across else names
         lines += ["", f"## {in_markdown(where)}" if where else "## All", ""]

@@ -13,14 +13,13 @@ from gossamer._results.corrections import REVISION
 from gossamer._study._file import Study, Trial
 from gossamer._study._results import Cache
 from gossamer._study.recipes import COPIES, Recipe, Recipes
-from gossamer._study.trial_names import run_folder, why_not_repeatable
+from gossamer._study.trial_names import run_folder, why_not_opened
 from gossamer._util.files import named_from
 from gossamer.errors import RunError
 from gossamer.experiment import TAGS, Experiment, names_rules, split
 from gossamer.experiment._kept_files import GIVEN, copy_small_files
 from gossamer.experiment._named_files import PATHS, with_files
 from gossamer.experiment._own_rules import CODE_KEYS, keep_files
-from gossamer.experiment._public_rows import ARRAYS_PREFIX
 
 
 def with_recipes(study: Study, out: Path, cache: Cache) -> Study:
@@ -45,7 +44,7 @@ class _Keeper:
     def recipe(self, trial: Trial) -> Recipe:
         results = [named_from(self._out, path.resolve()) for path in self._cache.paths(trial)]
         experiment = trial.experiment.resolved()
-        if refusal := why_not_repeatable(trial) or self._private_samples(experiment):
+        if refusal := why_not_opened(trial, self._is_private):
             return Recipe(results, {}, REVISION, refusal)
         copies: dict[Path, Path] = {}
         for section in PATHS:
@@ -59,21 +58,11 @@ class _Keeper:
         tables = with_files(experiment, relative, with_code=False).written_values()
         for section, key in CODE_KEYS.items():
             if names_rules(source := tables.get(section, {}).get(key)):
-                file, member = split(source)
+                file, member = split(str(source))
                 kept = file.name if section == "metrics" else relative(str(self._code(experiment, section, file)))
                 tables[section][key] = f"{kept}:{member}"
         is_whole = not any(name.startswith("../") for name in names)
         return Recipe(results, tables, REVISION, origin=None if is_whole else self._out.as_posix())
-
-    def _private_samples(self, experiment: Experiment) -> str | None:
-        """Say so if a run would need, or would store, samples that the study's folder must not contain."""
-        if not self._is_private or not experiment.data.files:
-            return None
-        if ARRAYS_PREFIX in experiment.data.files[0]:
-            return "a study with private training does not store samples that were given in Python"
-        if experiment.train.is_private:
-            return None
-        return "its run would store samples in the folder of a study with private training"
 
     def _inputs(self, experiment: Experiment, section: str) -> dict[Path, Path]:
         options: Any = getattr(experiment, section)

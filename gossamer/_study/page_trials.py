@@ -21,9 +21,9 @@ from gossamer._results.extra_columns import node_means
 from gossamer._study._file import Trial
 from gossamer._study._report import TrialKey, trial_key
 from gossamer._study._results import Outcome
-from gossamer._study.combinations import NAME_COLUMN, options_line
+from gossamer._study.combinations import options_line
 from gossamer._study.description import Description
-from gossamer._study.trial_names import run_folder, why_not_repeatable
+from gossamer._study.trial_names import run_folder, why_not_opened
 from gossamer.report import for_script, score_writer, size, thinned, thinning_step
 
 _POINTS_ALL: Final = 40_000  # of all trials together; each takes about 22 bytes
@@ -62,6 +62,7 @@ class TrialList:
         failed = {trial_key(trial) for trial, _ in description.failures}
         shared, settings = _settings(study.trials)
         has_situations = len({trial.where for trial in study.trials}) > 1
+        is_private = any(trial.experiment.train.is_private for trial in study.trials)
         points = min(max(_POINTS_ALL // len(study.trials), _POINTS_LEAST), _POINTS_MOST)
         rows = []
         for number, (trial, setting) in enumerate(zip(study.trials, settings, strict=True)):
@@ -73,7 +74,7 @@ class TrialList:
                 rows.append(f'<div class="trial"><div>{head}{state}</div></div>')
                 continue
             if key not in self._results:
-                self._results[key] = _result(trial, outcomes[key], has_situations)
+                self._results[key] = _result(trial, outcomes[key], _opening(trial, has_situations, is_private))
             result = self._results[key]
             inside = f"<summary>{head}{result.cells}</summary>{result.opening}{_numbers(result.curves, points)}"
             rows.append(f'<details class="trial" id="trial-{number}">{inside}</details>')
@@ -93,11 +94,7 @@ def _settings(trials: Sequence[Trial]) -> tuple[str, list[str]]:
         own = [f"experiment={trial.source.name}"] if has_files else []
         own += [] if trial.place == "sim" else [f"place={trial.place}"]
         own += (_short(text) for text in trial.overrides if not text.startswith("experiment.seed="))
-        # Objects from Python, such as models, are no overrides, but the grids have their labels.
-        keys = {text.partition("=")[0] for text in trial.overrides} | {NAME_COLUMN}
-        own += (
-            options_line({key: value}) for key, value in {**trial.setting, **trial.situation}.items() if key not in keys
-        )
+        own += (options_line({key: label}) for key, label in trial.objects.items())
         texts.append(own)
     shared = set(texts[0]).intersection(*texts)
     lines = [", ".join(text for text in own if text not in shared) for own in texts]
@@ -109,18 +106,18 @@ def _short(setting: str) -> str:
     return text if len(text) <= _SETTING_LETTERS else f"{text[: _SETTING_LETTERS - 3]}..."
 
 
-def _result(trial: Trial, outcome: Outcome, has_situations: bool) -> _Result:
+def _result(trial: Trial, outcome: Outcome, opening: str) -> _Result:
     metric, show = outcome.metric, score_writer(outcome.metric)
     worst, best = metric.worst_and_best(outcome.score)
     cells = (show(outcome.mean_score[-1]), show(worst[-1]), size(outcome.node_bytes[-1]))
     scores = metric.factor * np.array([outcome.mean_score, worst, best])
     curves = np.vstack([scores, node_means(outcome.train_loss.astype(np.float64))])
-    return _Result("".join(f"<span>{cell}</span>" for cell in cells), _opening(trial, has_situations), _rounded(curves))
+    return _Result("".join(f"<span>{cell}</span>" for cell in cells), opening, _rounded(curves))
 
 
-def _opening(trial: Trial, has_situations: bool) -> str:
+def _opening(trial: Trial, has_situations: bool, is_private: bool) -> str:
     """Say how to open a trial as a run."""
-    if why := why_not_repeatable(trial):
+    if why := why_not_opened(trial, is_private):
         return f"<p>This trial cannot be opened: {escape(why)}.</p>"
     situation = f", situation={_literal(trial.where)}" if has_situations else ""
     call = f"study.run({_literal(trial.case)}, seed={trial.seed}{situation})"

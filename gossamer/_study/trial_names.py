@@ -14,6 +14,7 @@ from gossamer._study.recipes import RUNS
 from gossamer.errors import GossamerError
 from gossamer.experiment import as_toml
 from gossamer.experiment._named_files import with_files
+from gossamer.experiment._public_rows import ARRAYS_PREFIX
 
 _NAME_LETTERS: Final = 48
 _LISTED: Final = 12
@@ -46,11 +47,16 @@ def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | 
     return trials[0]
 
 
-def why_not_repeatable(trial: Trial) -> str | None:
-    """Say why a simulation cannot give a trial's bits again, or return None if it can."""
+def why_not_opened(trial: Trial, is_study_private: bool) -> str | None:
+    """Say why a trial cannot be opened, or return None if it can. A study is private if any of its trials is."""
     experiment = trial.experiment
     if experiment.train.is_private and not experiment.train.dp_repeatable:
         return "its noise was secret, and is not stored"
     if trial.place != "sim" and experiment.experiment.pace == "free":
         return f"its nodes ran free on {trial.place}, whose timing is not stored"
+    if is_study_private and (files := experiment.data.files):
+        if ARRAYS_PREFIX in files[0]:
+            return "a study with private training does not store samples that were given in Python"
+        if not experiment.train.is_private:
+            return "its run would store samples in the folder of a study with private training"
     return None

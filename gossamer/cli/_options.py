@@ -9,8 +9,6 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from gossamer.cli.trial_arguments import opened
-
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
@@ -211,13 +209,6 @@ Json = Annotated[
     bool, typer.Option("--json", help="Print the result as one JSON object, and all other output to standard error.")
 ]
 Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print all details, instead of a summary.")]
-Folder = Annotated[
-    Path, typer.Argument(metavar="RUN", help="A run folder, or a study's trial.", show_default=False, callback=opened)
-]
-Folders = Annotated[
-    list[Path],
-    typer.Argument(metavar="RUN", help="Run folders, or trials of a study.", show_default=False, callback=opened),
-]
 Figures = Annotated[
     bool,
     typer.Option(

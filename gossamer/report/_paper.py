@@ -144,6 +144,7 @@ def draw_curves(
 
     plot = ShownFigure(layout="constrained", dpi=200).add_subplot() if ax is None else ax
     figure = plot.get_figure(root=True)
+    assert figure is not None
     prefix, unit = _byte_unit(curves, plot) if axis == "bytes" else ("", 1.0)
     lines = _draw_lines(plot, curves, unit, metric)
     for name, score in references.items():

@@ -11,20 +11,19 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import numpy as np
-from numpy.typing import NDArray
-
 from gossamer._results.extra_columns import Values
 from gossamer._results.recorded import EXPERIMENT, RUN, read_info
 from gossamer._study._results import stored_columns
 from gossamer._study.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
+from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line, dump, names_rules, split
 from gossamer.experiment._named_files import PATHS
 from gossamer.experiment._own_rules import CODE_KEYS
 from gossamer.experiment._public_rows import PUBLIC_ROWS
 from gossamer.experiment._rules_needs import metrics_of
-from gossamer.record import Run, is_run, read_run
+from gossamer.models.dataset_reader import FEATURES_FILE
+from gossamer.record import GIVEN, Run, is_run, read_run
 from gossamer.runs._metrics.built_in import BUILT_IN
 from gossamer.runs._metrics.view import Evaluation
 from gossamer.runs.running import RunRequest, run_experiment
@@ -90,7 +89,9 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
         request = RunRequest(Path(), (), "sim", "auto", folder, not is_new, None)
         if "callback" in recipe.tables.get("metrics", {}):
             request = replace(request, callback=_StoredColumns(extra))
-        run = _simulate(_tables(recipe, out), request, watcher, is_trusted)
+        tables = _tables(recipe, out)
+        run = _simulate(tables, request, watcher, is_trusted)
+        _keep_features(tables["data"], folder)
     else:
         run = read_run(folder)
     if (difference := _difference(run.columns["weights_crc"], crcs)) is None:
@@ -117,7 +118,7 @@ def _tables(recipe: Recipe, out: Path) -> dict[str, dict[str, Any]]:
     for section, table in tables.items():
         table |= {key: found(table[key]) for key in PATHS.get(section, ()) if table.get(key) is not None}
         if names_rules(source := table.get(CODE_KEYS.get(section, ""))):
-            file, member = split(source)
+            file, member = split(str(source))
             table[CODE_KEYS[section]] = f"{found(file)}:{member}"
     return tables
 
@@ -136,11 +137,18 @@ def _simulate(tables: dict[str, dict[str, Any]], request: RunRequest, watcher: W
     return ending.read()
 
 
-def _difference(found: NDArray[Any], stored: NDArray[Any]) -> str | None:
+def _keep_features(data: Mapping[str, Any], folder: Path) -> None:
+    """Tell the run which columns were read from the data sets that the study was given."""
+    for file in data.get("file") or ():
+        if GIVEN in Path(file).parts and (features := Path(file).with_name(FEATURES_FILE)).is_file():
+            write_changed(folder / GIVEN, {FEATURES_FILE: features.read_bytes()})
+
+
+def _difference(found: Any, stored: Any) -> str | None:
     """Say where two tables of CRCs [R, N] first differ. The user may have added rounds to the run."""
     if found[: len(stored)].shape != stored.shape:
         return f"it has {len(found)} rounds of {found.shape[1]} nodes"
-    rounds, nodes = np.nonzero(found[: len(stored)] != stored)
+    rounds, nodes = (found[: len(stored)] != stored).nonzero()
     return f"node {nodes[0]} has other weights after round {rounds[0]}" if len(rounds) else None
 
 

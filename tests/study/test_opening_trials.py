@@ -132,6 +132,16 @@ def test_an_unknown_trial_is_answered_with_the_choices(arguments, words):
         study.run(*arguments)
 
 
+@pytest.mark.long
+def test_a_figure_is_drawn_into_given_axes():
+    figure = pytest.importorskip("matplotlib.figure").Figure()
+    left, right = figure.subplots(1, 2)
+    study = study_of(seeds=1)
+    assert study.figure(ax=right) is figure
+    assert not left.lines
+    assert right.lines[0].get_ydata()[-1] == pytest.approx(100 * study.table["accuracy"][0])
+
+
 def test_a_trial_opens_after_its_files_were_edited_and_its_folder_has_moved(capsys):
     Path("mine.py").write_text(TRANSLATED)
     np.save("first.npy", np.linspace(-1, 1, 15, dtype=np.float32))
@@ -275,6 +285,7 @@ def test_a_private_study_stores_no_samples_and_repeats_no_secret():
         study.run("secret", 1)
     with pytest.raises(gs.GossamerError, match="would store samples"):
         study.run("open", 1)
+    assert (study.folder / "report.html").read_text("utf-8").count("This trial cannot be opened") == 2
     assert study.run("repeatable", 1).privacy["repeatable"]
     assert not list(study.folder.rglob("samples.npz"))
 

@@ -183,6 +183,7 @@ def test_situations_and_a_tuned_grid_take_objects(capsys):
     assert gs.compare(alone(2, data={"shards": shards(3)}, train=train), study.run("a", 2, "given")).agree
     assert gs.compare(alone(1, train=train), study.run("a", 1, "even")).agree
     assert "the partition of the data (a with given)." in str(study)
+    assert 'data.shards="shards 1"' in (study.folder / "report.html").read_text("utf-8")
 
     file = study.folder / "given/study.toml"
     assert main(["study", str(file)]) == 0
@@ -251,14 +252,14 @@ class Table:
 
     column_names = features = format = None
 
-    def __init__(self, rows):
-        self.rows, self.features, self.format = rows, {}, {"type": None}
+    def __init__(self, rows, *more):
+        self.rows, self.more, self.features, self.format = rows, more, {}, {"type": None}
 
     def __len__(self):
         return len(self.rows)
 
     def __getitem__(self, _):
-        return {"x": X[self.rows], "label": Y[self.rows]}
+        return {"x": X[self.rows], "label": Y[self.rows]} | dict.fromkeys(self.more, self.rows)
 
 
 class Partitioner:
@@ -274,6 +275,13 @@ class Partitioner:
 
     def load_partition(self, number):
         return Table(np.array_split(np.random.default_rng(self.seed).permutation(self.dataset.rows), 3)[number])
+
+
+def test_an_opened_trial_predicts_from_the_columns_that_the_study_read():
+    table = Table(np.arange(120), "number")
+    data = {"x": table, "features": ["x"], "label": "label"}
+    run = study_of(BASE | {"data": data}, 1, grid={"model": [[4, 3], [4, 2, 3]]}).run('model="[4, 2, 3]"', 1)
+    np.testing.assert_array_equal(run.predict(table, 0, outputs=True), run.predict(X, 0, outputs=True))
 
 
 def test_a_partitioner_without_a_data_set_divides_x():

@@ -257,7 +257,7 @@ def test_studies_in_one_folder_keep_their_own_inputs():
     for scale in (1, 2):
         from_python(TABLES | {"model": {"layers": [4, 2], "weights": np.full(10, scale)}}, "out")
     assert sorted(np.load(path)[0] for path in Path("out/given").glob("*/weights.npy")) == [1, 2]
-    assert len(list(Path("out/given").glob("*/data.npz"))) == 2
+    assert len(list(Path("out/given").glob("*/data.npz"))) == 1  # Both have the same samples.
 
 
 def test_a_trial_from_python_keeps_the_name_that_it_had_in_0_27():

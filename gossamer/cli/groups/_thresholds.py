@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 import typer
 
-from gossamer.cli.trial_arguments import opened
+from gossamer.cli.groups.trial_arguments import opened
 
 
 def _limit(help_: str) -> Any:

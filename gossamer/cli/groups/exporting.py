@@ -18,7 +18,7 @@ from gossamer.cli._options import (
     Precision,
     Target,
 )
-from gossamer.cli.trial_arguments import opened
+from gossamer.cli.groups.trial_arguments import opened
 
 Node = Annotated[
     str | None,

@@ -11,8 +11,6 @@ import typer
 from gossamer.cli._options import (
     PARTED_EXIT,
     Figures,
-    Folder,
-    Folders,
     Jobs,
     Json,
     Overrides,
@@ -32,7 +30,7 @@ from gossamer.cli.groups._thresholds import (
     MinFound,
     TargetScore,
 )
-from gossamer.cli.trial_arguments import list_trials, opened
+from gossamer.cli.groups.trial_arguments import Folder, Folders, list_trials, opened
 
 StudyOut = Annotated[
     Path | None,

@@ -39,7 +39,7 @@ from gossamer.cli.groups._thresholds import (
     StopAtTarget,
     TargetScore,
 )
-from gossamer.cli.trial_arguments import opened
+from gossamer.cli.groups.trial_arguments import opened
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import typer
 
@@ -24,10 +24,19 @@ def opened(given: Any) -> Any:
         raise typer.BadParameter(str(error)) from error
 
 
+Folder = Annotated[
+    Path, typer.Argument(metavar="RUN", help="A run folder, or a study's trial.", show_default=False, callback=opened)
+]
+Folders = Annotated[
+    list[Path],
+    typer.Argument(metavar="RUN", help="Run folders, or trials of a study.", show_default=False, callback=opened),
+]
+
+
 def list_trials(out: Path) -> None:
     """Print the trials of the study in a folder that can be opened, and the path of its report."""
     from gossamer.runs.trials import trial_folders
 
-    for line in trial_folders(out) or ["no trial can be opened; if an earlier version ran the study, repeat it"]:
-        print(line)
+    lines = "\n".join(map(str, trial_folders(out)))
+    print(lines or "no trial can be opened; if an earlier version ran the study, repeat it")
     print(f"report: {out / 'report.html'}")
