@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import warnings
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -83,6 +84,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--turns", type=int, default=7)
     turns = parser.parse_args().turns
+    warnings.simplefilter("ignore", gs.GossamerWarning)
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         random = np.random.default_rng(1)
         np.savez("large.npz", x=random.integers(0, 256, (20_000, 784), np.uint8), y=random.integers(0, 10, 20_000))

@@ -11,11 +11,11 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
+from gossamer._results.recipes import Recipes
 from gossamer._study._copies import copy_files, draft_inputs, in_mirror, with_copied_code
 from gossamer._study._tables import FLEET_FIGURES, StudyFile, read_study_file
 from gossamer._study._text import in_line
 from gossamer._study.combinations import NAME_COLUMN, Options, combinations, options_line
-from gossamer._study.recipes import Recipes
 from gossamer._util.code_copy import CodeCopy
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (

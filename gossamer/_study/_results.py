@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import io
 import math
-import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -13,7 +12,6 @@ from functools import cached_property
 from itertools import chain
 from pathlib import Path
 from typing import Any, Final, Self
-from zipfile import BadZipFile
 
 import numpy as np
 from numpy.typing import NDArray
@@ -25,6 +23,7 @@ from gossamer._results.last_scores import untested_nodes, with_last_scores
 from gossamer._results.learning import learning_warnings
 from gossamer._results.moments import History, courses
 from gossamer._results.traffic import COUNTED, divergence_warnings, experiment_warnings, traffic_warnings
+from gossamer._results.trial_file import EXTRA, FORMAT, UNREADABLE, stored_extra
 from gossamer._study._costs import Usage
 from gossamer._study._file import Trial
 from gossamer._study._text import in_csv
@@ -41,13 +40,10 @@ from gossamer.spec._metric import ACCURACY, Metric
 from gossamer.timing import Cost
 from gossamer.timing._cost import cost_of
 
-_FORMAT: Final = 1  # of a trial's file
 _ALL_FILES_COUNT: Final = 15  # From this revision on, a digest covers scalings and the files of a callback.
-_UNREADABLE: Final = (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error)
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
 _OPTIONAL: Final = ("traffic", "scores", "diverged", "last_scores")
 _COUNTS: Final = (6, 8, len(COUNTED))  # how many columns of `COUNTED` a file can have
-_EXTRA: Final = "extra."  # begins the names of extra columns in a file
 _TYPES = (np.int32, np.int32, np.float32, np.int64, np.int32, np.uint32)  # of an outcome's arrays
 
 
@@ -282,7 +278,7 @@ class Cache:
         """Return the digests of the trials that an earlier revision computed."""
         found = set()
         for path in self._folder.glob("*.npz"):
-            with suppress(*_UNREADABLE), path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
+            with suppress(*UNREADABLE), path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
                 if revision_of(arrays) < revision:
                     found.add(path.stem)
         return found
@@ -300,11 +296,11 @@ class Cache:
         path = next(filter(Path.exists, paths), self._path(trial))
         try:
             with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
-                check_format(arrays.get("format"), _FORMAT, path)
+                check_format(arrays.get("format"), FORMAT, path)
                 if any(sha256_of(Path(name)) != sha256 for name, sha256 in arrays.get("opened", ())):
                     return None
                 revision = revision_of(arrays)
-                extra = _stored_extra(arrays)
+                extra = stored_extra(arrays)
                 later = {name: arrays.get(name) for name in _OPTIONAL}
                 later |= {"noted": tuple(map(str, arrays.get("noted", ())))}
                 later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
@@ -314,7 +310,7 @@ class Cache:
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
                 if "at_s" in arrays:
                     outcome = TimedOutcome(**vars(outcome), at_s=arrays["at_s"].reshape(outcome.tested.shape))
-        except _UNREADABLE:
+        except UNREADABLE:
             return None
         is_of_other_files = path.stem not in trial.digests and revision >= _ALL_FILES_COUNT
         if is_of_other_files or not outcome.fits(trial.experiment):
@@ -335,7 +331,7 @@ class Cache:
         try:
             with whole_file(path) as partial, partial.open("wb") as file:
                 arrays = {name: getattr(outcome, name) for name in _ARRAYS}
-                arrays |= {_EXTRA + name: values for name, values in outcome.extra.items()}
+                arrays |= {EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
                 arrays |= {"opened": np.array(outcome.opened)} if outcome.opened else {}
@@ -344,7 +340,7 @@ class Cache:
                 arrays |= outcome.usage.arrays() if outcome.usage else {}
                 if outcome.usage is None and (at_s := outcome.reported_s()) is not None:
                     arrays["at_s"] = at_s
-                np.savez_compressed(file, format=np.array(_FORMAT), reading=np.array(REVISION), **arrays)
+                np.savez_compressed(file, format=np.array(FORMAT), reading=np.array(REVISION), **arrays)
         except OSError as error:
             mend = "free some disk space and repeat the command; finished runs are kept"
             raise RunError(f"cannot be written: {error.strerror or error}", str(path), mend) from error
@@ -359,20 +355,6 @@ class Cache:
 
     def _path(self, trial: Trial) -> Path:
         return self._folder / f"{trial.digest}.npz"
-
-
-def stored_columns(path: Path) -> tuple[NDArray[np.uint32], dict[str, Values]]:
-    """Return the CRCs of the weights and the extra columns in a trial's file, each [R, N]. Raises RunError."""
-    try:
-        with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
-            check_format(arrays.get("format"), _FORMAT, path)
-            return arrays["weights_crc"], _stored_extra(arrays)
-    except _UNREADABLE as error:
-        raise RunError("is damaged", str(path), "repeat the study, which runs this trial again") from error
-
-
-def _stored_extra(arrays: Mapping[str, Any]) -> dict[str, Values]:
-    return {name.removeprefix(_EXTRA): arrays[name] for name in arrays if name.startswith(_EXTRA)}
 
 
 def table(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> str:

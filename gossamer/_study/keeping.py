@@ -10,9 +10,9 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from gossamer._results.corrections import REVISION
+from gossamer._results.recipes import COPIES, Recipe, Recipes
 from gossamer._study._file import Study, Trial
 from gossamer._study._results import Cache
-from gossamer._study.recipes import COPIES, Recipe, Recipes
 from gossamer._study.trial_names import run_folder, why_not_opened
 from gossamer._util.files import named_from
 from gossamer.errors import RunError

@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from gossamer._results.recipes import RUNS
 from gossamer._study._file import Study, Trial
 from gossamer._study.combinations import Options
-from gossamer._study.recipes import RUNS
 from gossamer.errors import GossamerError
 from gossamer.experiment import as_toml
 from gossamer.experiment._named_files import with_files

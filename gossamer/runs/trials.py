@@ -12,9 +12,9 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from gossamer._results.extra_columns import Values
+from gossamer._results.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
 from gossamer._results.recorded import EXPERIMENT, RUN, read_info
-from gossamer._study._results import stored_columns
-from gossamer._study.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
+from gossamer._results.trial_file import stored_columns
 from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line, dump, names_rules, split
@@ -22,7 +22,6 @@ from gossamer.experiment._named_files import PATHS
 from gossamer.experiment._own_rules import CODE_KEYS
 from gossamer.experiment._public_rows import PUBLIC_ROWS
 from gossamer.experiment._rules_needs import metrics_of
-from gossamer.models.dataset_reader import FEATURES_FILE
 from gossamer.record import GIVEN, Run, is_run, read_run
 from gossamer.runs._metrics.built_in import BUILT_IN
 from gossamer.runs._metrics.view import Evaluation
@@ -140,6 +139,8 @@ def _simulate(tables: dict[str, dict[str, Any]], request: RunRequest, watcher: W
 def _keep_features(data: Mapping[str, Any], folder: Path) -> None:
     """Tell the run which columns were read from the data sets that the study was given."""
     for file in data.get("file") or ():
+        from gossamer.models.dataset_reader import FEATURES_FILE  # Built-in data sets need no readers of files.
+
         if GIVEN in Path(file).parts and (features := Path(file).with_name(FEATURES_FILE)).is_file():
             write_changed(folder / GIVEN, {FEATURES_FILE: features.read_bytes()})
 
