@@ -132,7 +132,7 @@ def for_seed(tables: Mapping[str, Any], seed: Any) -> dict[str, Any]:
         raise ExperimentError([Problem("", "experiment.seed", f"is {seed!r}", "give a whole number from 0 on")])
     found = dict(tables)
     for name in _SEEDED_TABLES:
-        if _is_function(found.get(name)):
+        while _is_function(found.get(name)):
             found[name] = _called(found[name], int(seed))
     for name, key in _SEEDED_OPTIONS:
         if isinstance(table := found.get(name), Mapping) and _is_function(table.get(key)):
@@ -167,6 +167,12 @@ def _called(function: Callable[..., Any], seed: int) -> Any:
     needs_one = any(one.default is one.empty and one.kind <= one.POSITIONAL_OR_KEYWORD for one in parameters.values())
     named = {"seed": seed} if "seed" in parameters else {}
     arguments = [seed] if needs_one and not named and not isinstance(function, type) else []
+    try:
+        inspect.signature(function).bind(*arguments, **named)
+    except TypeError as error:
+        what = f"cannot be called with only the seed: {error}"
+        fix = "give its arguments in a lambda, as in lambda seed: Net(hidden=64)"
+        raise ExperimentError([Problem("", getattr(function, "__name__", "function"), what, fix)]) from None
     had_torch = "torch" in sys.modules
     with _seeded(seed):
         result = function(*arguments, **named)

@@ -1,7 +1,7 @@
 """Store what is needed to simulate a study's trials again, in the subfolder `copies` of its results.
 
     trials-HASH.json.gz   a `Recipe` for each trial, by the name of its run folder
-    HASH/                 the copies of a rule file, of small data files or of first weights
+    SECTION-HASH/         the copies of the rule file, small data files or first weights that a section names
 
 All names follow from the contents, so studies that share a folder never replace each other's files.
 """

@@ -10,7 +10,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from gossamer._results.corrections import REVISION
-from gossamer._results.recipes import COPIES, Recipe, Recipes
+from gossamer._results.recipes import COPIES, RUNS, Recipe, Recipes
+from gossamer._results.recorded import is_run, read_info
 from gossamer._study._file import Study, Trial
 from gossamer._study._results import Cache
 from gossamer._study.trial_names import run_folder, why_not_opened
@@ -25,12 +26,23 @@ from gossamer.experiment._own_rules import CODE_KEYS, keep_files
 def with_recipes(study: Study, out: Path, cache: Cache) -> Study:
     """Return the study with its `recipes`. Nothing is written to its folder yet. Raises RunError."""
     trials = (*study.trials, *study.validation)
-    keeper = _Keeper(out.resolve(), cache, any(trial.experiment.train.is_private for trial in trials))
+    is_private = any(trial.experiment.train.is_private for trial in trials)
+    if is_private and any(trial.experiment.data.files for trial in trials):
+        _check_no_samples(out)
+    keeper = _Keeper(out.resolve(), cache, is_private)
     try:
         by_name = {run_folder(out, trial).name: keeper.recipe(trial) for trial in trials}
     except OSError as error:
         raise RunError(f"cannot be copied for the study: {error.strerror}", str(error.filename or out)) from error
     return replace(study, recipes=Recipes(by_name, keeper.files))
+
+
+def _check_no_samples(out: Path) -> None:
+    """Raise RunError if an earlier form of a study has left copies of data, or runs that were not private."""
+    runs = (run for run in out.glob(f"{RUNS}/*") if is_run(run) and "privacy" not in read_info(run))
+    if found := sorted([*out.glob(f"{COPIES}/data-*"), *runs]):
+        what = "holds the samples of an earlier study, which the folder of a private study must not contain"
+        raise RunError(what, str(out), f"choose another --out, or delete {', '.join(map(str, found))}")
 
 
 class _Keeper:
@@ -70,7 +82,7 @@ class _Keeper:
         if key not in self._copies:
             with TemporaryDirectory(prefix="gossamer-") as scratch:
                 copies = copy_small_files(experiment, section, Path(scratch), self._out / GIVEN)
-                self._copies[key] = self._take(Path(scratch), copies)
+                self._copies[key] = self._take(section, Path(scratch), copies)
         return self._copies[key]
 
     def _code(self, experiment: Experiment, name: str, file: Path) -> Path:
@@ -81,14 +93,15 @@ class _Keeper:
                 keep_files({name: section}, Path(scratch))
                 # Such code may open the files beside it. It runs in its place, and its hash refuses any change.
                 stays = any(b"__file__" in path.read_bytes() for path in Path(scratch).rglob("*.py"))
-                self._copies[key] = {} if stays else self._take(Path(scratch), {file: Path(scratch, file.name)})
+                copies = {file: Path(scratch, file.name)}
+                self._copies[key] = {} if stays else self._take(name, Path(scratch), copies)
         return self._copies[key].get(file, file)
 
-    def _take(self, scratch: Path, copies: dict[Path, Path]) -> dict[Path, Path]:
+    def _take(self, section: str, scratch: Path, copies: dict[Path, Path]) -> dict[Path, Path]:
         """Take over the files of a folder, and return where the `copies` among them will be."""
         paths = sorted(path.relative_to(scratch).as_posix() for path in scratch.rglob("*") if path.is_file())
         contents = {path: (scratch / path).read_bytes() for path in paths}
         digests = [(path, hashlib.sha256(content).hexdigest()) for path, content in contents.items()]
-        folder = hashlib.sha256(repr(digests).encode()).hexdigest()[:12]
+        folder = f"{section}-{hashlib.sha256(repr(digests).encode()).hexdigest()[:12]}"
         self.files |= {f"{folder}/{path}": content for path, content in contents.items()}
         return {path: self._out / COPIES / folder / copy.relative_to(scratch) for path, copy in copies.items()}

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
 from gossamer._results.recipes import RUNS
 from gossamer._study._file import Study, Trial
-from gossamer._study.combinations import Options
+from gossamer._study.combinations import Options, options_line
 from gossamer.errors import GossamerError
 from gossamer.experiment import as_toml
 from gossamer.experiment._named_files import with_files
@@ -22,8 +21,10 @@ _LISTED: Final = 12
 
 def run_folder(out: Path, trial: Trial) -> Path:
     """Return the run folder of a trial in a study's folder. It exists only once the trial has been opened."""
-    kind = "validation " * (trial.experiment.data.score_on == "validation")
-    words = re.sub(r"[^A-Za-z0-9]+", "-", f"{kind}{trial.tuned_case or trial.case} {trial.where}")[:_NAME_LETTERS]
+    case = trial.tuned_case or trial.case
+    if trial.experiment.data.score_on == "validation":
+        case = f"validation {case} {options_line(trial.setting)}"
+    words = re.sub(r"[^A-Za-z0-9]+", "-", f"{case} {trial.where}")[:_NAME_LETTERS]
     # The digest leaves out the options that change only the modelled cost.
     values = with_files(trial.experiment, lambda path: Path(path).name).values()
     mark = hashlib.sha256(f"{trial.digest}{as_toml(values)}".encode()).hexdigest()[:8]
@@ -35,8 +36,9 @@ def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | 
     trials = list(study.trials)
     if situation is None and len({trial.where for trial in trials}) == 1:
         situation = trials[0].where
-    elif isinstance(situation, Mapping):
-        situation = next((trial.where for trial in trials if trial.situation == situation), str(situation))
+    elif situation is not None and hasattr(situation, "items"):  # A row of pandas is no Mapping.
+        values = dict(situation.items())
+        situation = next((trial.where for trial in trials if trial.situation == values), str(values))
     for what, attribute, wanted in ("case", "case", case), ("situation", "where", situation), ("seed", "seed", seed):
         choices = list(dict.fromkeys(getattr(trial, attribute) for trial in trials))
         if wanted not in choices:

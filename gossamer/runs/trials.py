@@ -48,6 +48,8 @@ def run_folder_of(path: Path, watcher: Watcher) -> Path:
         return path
     if (recipe := next((own[name] for own in stored_recipes(out) if name in own), None)) is not None:
         open_trial(path, recipe, watcher, is_trusted=False)
+    elif not path.exists():
+        raise RunError("is no trial of this study", str(path), f"`gossamer report {path.parent.parent}` lists them")
     return path
 
 

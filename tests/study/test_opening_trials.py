@@ -160,6 +160,8 @@ def test_a_trial_opens_after_its_files_were_edited_and_its_folder_has_moved(caps
 def test_the_commands_take_a_trial(capsys):
     study = study_of(seeds=6)
     trials = listed(capsys)
+    assert main(["report", trials[0][:-9]]) == 2
+    assert "is no trial of this study" in capsys.readouterr().err
     assert main(["report", trials[0]]) == 0
     assert Path(trials[0], "report.html").is_file()
     assert main(["logs", trials[1]]) == 0
@@ -186,7 +188,11 @@ def test_a_tuned_case_opens_with_its_chosen_setting(capsys):
     study = study_of("[[case]]", 'name = "a"', 'grid = { "train.lr" = [0.0001, 0.5] }', seeds=1)
     run = study.run("a", 1)
     assert (run.experiment.train.lr, run.experiment.data.score_on) == (0.5, "test")
-    assert [Path(name).name.partition("-seed")[0] for name in listed(capsys)] == ["a", "validation-a", "validation-a"]
+    assert [Path(name).name.partition("-seed")[0] for name in listed(capsys)] == [
+        "a",
+        "validation-a-train-lr-0-0001",
+        "validation-a-train-lr-0-5",
+    ]
 
 
 def test_the_callback_does_not_run_again_but_its_columns_are_there():
@@ -288,6 +294,19 @@ def test_a_private_study_stores_no_samples_and_repeats_no_secret():
     assert (study.folder / "report.html").read_text("utf-8").count("This trial cannot be opened") == 2
     assert study.run("repeatable", 1).privacy["repeatable"]
     assert not list(study.folder.rglob("samples.npz"))
+
+
+def test_a_study_that_becomes_private_refuses_its_earlier_copies_of_samples():
+    options = '{ "data.test_fraction" = 0.2, "data.scaling" = "none" }'
+    cases = ["[[case]]", 'name = "open"', "[[case]]", 'name = "private"', 'set = { "train.dp_noise" = 1.0 }']
+    run = study_of(*cases[:2], options=options, seeds=1).run("open", 1)
+    (copy,) = Path("runs/s-study/copies").rglob("samples.npz")
+    for folder in copy.parent, run.folder:
+        with pytest.raises(gs.GossamerError, match="holds the samples of an earlier study") as caught:
+            study_of(*cases, options=options, seeds=1)
+        assert str(folder) in str(caught.value)
+        shutil.rmtree(folder)
+    assert not list(study_of(*cases, options=options, seeds=1).folder.rglob("samples.npz"))
 
 
 def test_a_study_of_an_earlier_release_opens_once_it_is_repeated(capsys):

@@ -154,6 +154,13 @@ def test_only_a_model_data_and_a_graph_are_functions_of_the_seed():
         gs.check(BASE | {"data": {"shards": shards}}, set={"experiment.seed": -1})
 
 
+def test_functions_replace_each_other_and_one_with_further_parameters_is_refused():
+    run = gs.run(BASE | {"data": lambda seed: {"x": -X, "y": Y}}, set={"data.shards": shards}, show=False)
+    assert gs.compare(alone(1, data={"shards": shards(1)}), run).agree
+    with pytest.raises(gs.GossamerError, match="cannot be called with only the seed: .*'hidden'"):
+        gs.check(BASE | {"model": lambda hidden, seed=0: [4, hidden, 3]})
+
+
 def test_the_summary_and_the_page_say_what_was_held_fixed():
     weights = np.linspace(-1, 1, 15, dtype=np.float32)
     experiment = BASE | {

@@ -38,5 +38,5 @@ def list_trials(out: Path) -> None:
     from gossamer.runs.trials import trial_folders
 
     lines = "\n".join(map(str, trial_folders(out)))
-    print(lines or "no trial can be opened; if an earlier version ran the study, repeat it")
+    print(lines or "no trial can be opened; the report says why, unless an earlier version ran the study: repeat it")
     print(f"report: {out / 'report.html'}")
