@@ -87,7 +87,7 @@ class Variant(Section):
     case: Name
     """Name of the case."""
     seed: int
-    """The seed."""
+    """The seed of the trials that use this experiment."""
     objects: dict[str, str] = {}
     """The labels of the Python objects that the experiment contains, by option. In `set` and `grid`, they are written
     as `{ python = "label" }`."""
