@@ -103,7 +103,7 @@ class Files:
         for name in self.others:
             store_copy(made / name, run / GIVEN / name, run)
         if self.features:
-            (run / GIVEN / FEATURES_FILE).write_text(json.dumps(self.features), "utf-8")
+            (run / GIVEN / FEATURES_FILE).write_text(json.dumps(self.features), "utf-8", newline="\n")
         return self._write_sections(run / GIVEN)
 
     def _write_sections(self, folder: Path) -> Path:

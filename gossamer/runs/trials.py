@@ -130,8 +130,9 @@ def _simulate(tables: dict[str, dict[str, Any]], request: RunRequest, watcher: W
     named = [f"{key}={as_toml_line(source)}" for key, source in sources.items() if is_trusted and names_rules(source)]
     with TemporaryDirectory(prefix="gossamer-") as scratch:
         file = Path(scratch, EXPERIMENT)
-        file.write_text(dump(tables), "utf-8")
-        file.with_name(RUN).write_text(json.dumps({"privacy": {PUBLIC_ROWS: True}}), "utf-8")  # The study checked them.
+        file.write_text(dump(tables), "utf-8", newline="\n")
+        record = {"privacy": {PUBLIC_ROWS: True}}  # The study has checked them.
+        file.with_name(RUN).write_text(json.dumps(record), "utf-8", newline="\n")
         ending = run_experiment(replace(request, experiment=file, overrides=tuple(named)), watcher)
     if not ending.finished:
         raise KeyboardInterrupt(f"interrupted; open the trial again to continue: {ending.folder}")
