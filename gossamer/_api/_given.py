@@ -5,10 +5,9 @@ from __future__ import annotations
 import io
 import json
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -23,24 +22,18 @@ from gossamer._api._given_outputs import name_outputs
 from gossamer._api._given_scaling import scaling_of_model
 from gossamer._api._graphs import topology_options
 from gossamer._api._models import Taken, is_model, take
-from gossamer._api._private_arrays import ARRAYS_FILE, private_arrays
-from gossamer._api._stored_arrays import as_stored, with_same_arrays
 from gossamer._api._watch import warn
-from gossamer._results.longer import is_longer
-from gossamer._results.recorded import as_begun, read_info, read_recorded_experiment, way_on
 from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer._util.given_form import FORM_FILE, GivenForm
-from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
+from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment import (
     CLASS_PARTITIONS,
     TAGS,
     Experiment,
     as_toml_line,
     dump,
-    load_experiment,
     names_rules,
 )
-from gossamer.experiment._experiment_file import inherited_warnings, with_overrides
 from gossamer.experiment._own_rules import CODE_KEYS
 from gossamer.experiment._public_rows import has_default_fraction
 from gossamer.experiment._trained_scaling import SUFFIX, TrainedScaling
@@ -48,10 +41,7 @@ from gossamer.experiment.shared_copies import store_copy
 from gossamer.models._axes import axes_contradict
 from gossamer.models.dataset_reader import FEATURES_FILE
 from gossamer.models.files._npz import COLUMNS_SUFFIX
-from gossamer.record import GIVEN, check_free, different_keys, is_run, reserved
-from gossamer.runs._corrected import refuse_corrected
-from gossamer.runs.folders import folder_to_resume, new_folder
-from gossamer.runs.running import RunRequest, default_name
+from gossamer.record import GIVEN
 from gossamer.spec._tasks import task_of
 from gossamer.spec.constants import Task
 
@@ -59,7 +49,7 @@ Given = str | Path | Mapping[str, Any] | Experiment  # an experiment: its file, 
 Options = Mapping[str, Any] | None  # by dotted key
 Sections = dict[str, dict[str, Any]]
 
-_FILE: Final = "experiment.toml"
+EXPERIMENT_FILE: Final = "experiment.toml"
 _SCALING: Final = f"weights{SUFFIX}"  # of a Keras or PyTorch model
 PATH_KEYS: Final = (
     ("data", "file"),
@@ -110,8 +100,8 @@ class Files:
         if self.file is not None:
             return self.file
         folder.mkdir(parents=True, exist_ok=True)
-        (folder / _FILE).write_text(dump(self.sections), "utf-8", newline="\n")
-        return folder / _FILE
+        (folder / EXPERIMENT_FILE).write_text(dump(self.sections), "utf-8", newline="\n")
+        return folder / EXPERIMENT_FILE
 
     def name_outputs(self, folder: Path, options: Options = None) -> None:
         """Find a trained model's scaling and order of classes, also for the files in a folder.
@@ -119,11 +109,13 @@ class Files:
         Raises: ExperimentError.
         """
         if _SCALING in self.others:
-            self.others[_SCALING] = scaling_of_model(folder / _FILE, self.sections, overrides(options, folder)).dumps()
+            self.others[_SCALING] = scaling_of_model(
+                folder / EXPERIMENT_FILE, self.sections, overrides(options, folder)
+            ).dumps()
             self.write(folder)
         if "weights.npy" not in self.others or not self.may_have_words or "file" not in self.sections.get("data", {}):
             return
-        naming = name_outputs(folder / _FILE, overrides(options, folder))
+        naming = name_outputs(folder / EXPERIMENT_FILE, overrides(options, folder))
         if naming.warning is not None:
             warn(naming.warning)
             self.warnings.append(naming.warning)
@@ -132,134 +124,37 @@ class Files:
             self.write(folder)
 
 
-@contextmanager
-def placed(experiment: Given, options: Options, request: RunRequest) -> Iterator[RunRequest]:
-    """Yield the request with the experiment's file and options; what was made in Python stands in the run's folder."""
-    files = as_files(experiment, options)
-    options = from_here(files, options)
-    if files.file is not None and not files.others:
-        yield replace(request, experiment=files.file, overrides=overrides(options))
-        return
-    with ExitStack() as stack:
-        with written(files) as (path, made):
-            asked = overrides(options, made)
-            loaded = load_experiment(path, asked)  # what is wrong is told before a folder is made
-            if files.file is None and options:  # The file must be the experiment that runs.
-                named = {key: code_name(value) if callable(value) else value for key, value in options.items()}
-                files.sections = with_overrides(path, overrides(named))
-                files.write(made)
-                # The new file no longer shows which of its options were meant for another policy.
-                request = replace(request, untold=inherited_warnings(loaded))
-            if ARRAYS_FILE in files.others and not request.resume:  # Each later load would hash the samples again.
-                options = {**(options or {}), "data.sha256": loaded.data.sha256}
-            files.name_outputs(made, options)
-            request = replace(request, warnings=tuple(files.warnings))
-            name = default_name(request, loaded)
-            if request.out is not None:
-                folder = request.out
-            elif request.resume:
-                folder = folder_to_resume(name, load_experiment(path, asked), partial(_has_same_arrays, files))
-            else:
-                folder = stack.enter_context(new_folder(name))
-            own = folder / GIVEN
-            if request.resume and ARRAYS_FILE in files.others:
-                files.others[ARRAYS_FILE] = as_stored(files.others[ARRAYS_FILE], [own / ARRAYS_FILE])
-                files.write(made)
-            all_files = dict(files.others)
-            is_withheld = loaded.train.is_private and files.others.pop(ARRAYS_FILE, None) is not None
-            if is_resumed := request.resume and is_run(folder):
-                asked_now = {**(options or {}), "experiment.rounds": loaded.experiment.rounds}
-                refuse_corrected(folder, files.file or own / _FILE, overrides(asked_now, own), request.place_options)
-                _check_same(files, path, own)
-            else:
-                check_free(folder)
-            stack.enter_context(reserved(folder))
-            if not is_resumed:
-                check_free(folder)  # Another run may have come first.
-            if is_withheld and not is_resumed:
-                (own / ARRAYS_FILE).unlink(missing_ok=True)  # of an earlier run that ended in its first round
-            if is_withheld and files.sections["data"].get("file") == ARRAYS_FILE:
-                files.sections["data"]["file"] = str(stack.enter_context(private_arrays(all_files)))
-            file = files.store(made, folder)
-        stack.enter_context(_without_places(own))
-        # A run's folder runs no rule file by itself; these are the caller's own, so they are named again.
-        named = _rule_files(files) if is_run(folder) else {}
-        asked = overrides({**named, **(options or {})}, own)
-        yield replace(request, experiment=file, overrides=asked, out=folder, is_reserved=True)
-
-
-def _has_same_arrays(files: Files, folder: Path) -> bool:
-    content = files.others.get(ARRAYS_FILE)
-    return content is not None and any(with_same_arrays(content, [folder / GIVEN / ARRAYS_FILE]))
-
-
 def from_here(files: Files, options: Options) -> Options:
     """Make the paths among options absolute if the experiment has no file that they could be relative to."""
     if files.file is not None or not options:
         return options
+    return with_absolute_paths(options, Path(), files.others)
+
+
+def with_absolute_paths(options: Mapping[str, Any], folder: Path, own: Container[str] = ()) -> dict[str, Any]:
+    """Make the paths among options absolute, which are relative to a folder, except for the names in `own`."""
     paths = {".".join(key) for key in PATH_KEYS}
-    code = {".".join(key) for key in CODE_KEYS.items()}
-    outside = {
-        key
-        for key in code
-        if names_rules(value := options.get(key)) and str(value).rpartition(":")[0] not in files.others
-    }
-    return {key: _absolute(value, files.others) if key in paths | outside else value for key, value in options.items()}
-
-
-def _rule_files(files: Files) -> dict[str, str]:
-    values = {f"{name}.{key}": files.sections.get(name, {}).get(key) for name, key in CODE_KEYS.items()}
-    return {key: str(value) for key, value in values.items() if names_rules(value)}
+    for key in map(".".join, CODE_KEYS.items()):
+        if names_rules(value := options.get(key)) and str(value).rpartition(":")[0] not in own:
+            paths.add(key)
+    return {key: _absolute(value, own, folder) if key in paths else value for key, value in options.items()}
 
 
 @contextmanager
 def written(files: Files) -> Iterator[tuple[Path, Path]]:
     """Write an experiment's files for as long as it takes to look at them; yield the experiment and their folder."""
-    with TemporaryDirectory(prefix="gossamer-") as folder, _without_places(Path(folder)):
+    with TemporaryDirectory(prefix="gossamer-") as folder, without_places(Path(folder)):
         yield files.write(Path(folder)), Path(folder)
 
 
 @contextmanager
-def _without_places(folder: Path) -> Iterator[None]:
+def without_places(folder: Path) -> Iterator[None]:
     """Leave out the lines of files that the user has not written."""
     try:
         yield
     except ExperimentError as error:
-        own = str(folder / _FILE)
+        own = str(folder / EXPERIMENT_FILE)
         raise ExperimentError(replace(p, where="") if p.where.startswith(own) else p for p in error.problems) from None
-
-
-def _changed_file(files: Files, before: Path) -> str | None:
-    """Name a file of data or weights that a folder lacks, or has with other bytes."""
-    for name, content in files.others.items():
-        is_data = not name.endswith(".py") and name != FORM_FILE and content != TrainedScaling().dumps()
-        if is_data and (not (old := before / name).is_file() or old.read_bytes() != content):
-            return name
-    return None
-
-
-def _check_same(files: Files, path: Path, before: Path) -> None:
-    """Raise RunError where a run that shall go on began with other files; rules are told apart by what they mean."""
-    mend = "use the original inputs, or start a new run with another out"
-    if name := _changed_file(files, before):
-        raise RunError(f"was recorded with another {name}", str(before.parent), mend)
-    if files.file is not None:
-        return
-    info = read_info(before.parent)
-    recorded = read_recorded_experiment(before.parent, info)  # runs none of the folder's files
-    asked = as_begun(load_experiment(path), before.parent).resolved()
-    keys = different_keys(asked, recorded).keys() - {"model.weights", "model.node_weights"}
-    if keys and not is_longer(_with_weights_of(recorded, asked), recorded, before.parent):
-        mend = way_on(before.parent, recorded, info.get("rounds", 0)) or mend
-        raise RunError(
-            f"was recorded with another experiment ({', '.join(sorted(keys))} differ)", str(before.parent), mend
-        )
-
-
-def _with_weights_of(recorded: Experiment, asked: Experiment) -> Experiment:
-    """Name the recorded copies of the first weights, which were compared already."""
-    files = {key: getattr(recorded.model, key) for key in ("weights", "node_weights")}
-    return asked.model_copy(update={"model": asked.model.model_copy(update=files)})
 
 
 def overrides(options: Options, folder: Path = Path()) -> tuple[str, ...]:
@@ -397,15 +292,12 @@ def _as_files(experiment: Given) -> Files:
     return files
 
 
-def _absolute(value: Any, own: Mapping[str, bytes]) -> Any:
-    """Return a path as it is found from anywhere; there is no file that it is beside."""
+def _absolute(value: Any, own: Container[str], folder: Path = Path()) -> Any:
+    """Return a path, or a list of paths, as it is found from anywhere."""
     if isinstance(value, list | tuple):
-        return [_absolute(item, own) for item in value]
+        return [_absolute(item, own, folder) for item in value]
     is_path = isinstance(value, str | Path) and value not in own and value != "none"  # That word removes a file.
-    return str(Path(value).resolve()) if is_path else value
-
-
-# --- models and data --------------------------------------------------------------------------------------------------
+    return str((folder / value).resolve()) if is_path else value
 
 
 def _model(sections: dict[str, Any], shape: Sequence[int] | None) -> Taken | None:

@@ -17,10 +17,12 @@ from gossamer._api._given import Files, Given, as_files, code_name, from_here, p
 from gossamer._api._private_arrays import ARRAYS_FILE
 from gossamer._api.labels import Labels
 from gossamer._api.objects import beside_file, for_seed, is_object, is_seeded, tables_of, with_objects
-from gossamer._api.study_inputs import Draft, Inputs, contents_hash
+from gossamer._api.study_inputs import Draft, Inputs
 from gossamer._study._outputs import check_outputs
 from gossamer._study._tables import read_study_file
 from gossamer._study.combinations import combinations
+from gossamer._study.keeping import refuse_earlier_samples
+from gossamer._util.digests import contents_hash
 from gossamer._util.files import write_changed
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import as_toml_line
@@ -51,9 +53,8 @@ def written_study(tables: Mapping[str, Any], out: Path | None) -> Iterator[tuple
             out = out or _default_folder(head, sources[0], scratch)
             inputs = Inputs(out.resolve() / GIVEN, _is_private(tables, sources))
             check_outputs([inputs.folder / "study.toml"])
-            if inputs.is_private and (samples := sorted(inputs.folder.glob(f"*/{ARRAYS_FILE}"))):
-                what = "holds the samples of an earlier study, which the folder of a private study must not contain"
-                raise RunError(what, str(samples[0]), "choose another out or study.name, or delete this file")
+            if inputs.is_private:
+                refuse_earlier_samples(inputs.folder.glob(f"*/{ARRAYS_FILE}"))
             text = _Writer(inputs, Labels(), scratch).study(tables, sources)
             # Another process may replace study.toml before this one has read it.
             file = (scratch if inputs.is_private else inputs.folder) / f"study-{contents_hash({'': text})}.toml"

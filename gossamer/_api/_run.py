@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
-from gossamer._api._given import Given, as_files, from_here, overrides, placed, written
+from gossamer._api._given import Given, as_files, from_here, overrides, written
 from gossamer._api._watch import warn, watching
 from gossamer._api.objects import without_objects
+from gossamer._api.run_inputs import placed
 from gossamer._api.runs import as_run
 from gossamer._api.spelling import python_spelling
 from gossamer._util.text import counted

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer._api._given import ARRAY_KEYS, PATH_KEYS, Given, Options, as_files
+from gossamer._api._given import ARRAY_KEYS, Given, Options, as_files, with_absolute_paths
 from gossamer._api._models import is_model
 from gossamer._util.code_copy import USER_CODE_LOCK
 from gossamer.errors import ExperimentError, Problem
@@ -112,18 +112,7 @@ def beside_file(experiment: Given, options: Mapping[str, Any]) -> dict[str, Any]
     """Make the paths among options absolute, which are relative to the experiment if that is a file."""
     if not isinstance(experiment, str | Path):
         return dict(options)
-
-    def absolute(value: Any) -> Any:
-        if isinstance(value, list | tuple):
-            return list(map(absolute, value))
-        is_path = isinstance(value, str | Path) and value != "none"
-        return str(Path(experiment).absolute().parent / value) if is_path else value
-
-    paths, code = ({".".join(key) for key in keys} for keys in (PATH_KEYS, CODE_KEYS.items()))
-    return {
-        key: absolute(value) if key in paths or (key in code and names_rules(value)) else value
-        for key, value in options.items()
-    }
+    return with_absolute_paths(options, Path(experiment).parent)
 
 
 def for_seed(tables: Mapping[str, Any], seed: Any) -> dict[str, Any]:

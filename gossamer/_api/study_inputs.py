@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import shutil
 from collections.abc import Mapping
@@ -13,6 +12,7 @@ from typing import Any
 from gossamer._api._given import Files, as_files
 from gossamer._api._private_arrays import ARRAYS_FILE
 from gossamer._api._stored_arrays import with_same_arrays
+from gossamer._util.digests import contents_hash
 from gossamer._util.files import write_changed
 from gossamer._util.given_form import FORM_FILE
 from gossamer.experiment import dump
@@ -34,12 +34,6 @@ class Draft:
         path = files.write(folder).resolve()
         files.name_outputs(folder)
         return cls(files, path, {file.name: file.read_bytes() for file in folder.glob("*")})
-
-
-def contents_hash(contents: Mapping[str, bytes]) -> str:
-    """Return a short hash of some files and their names."""
-    digests = sorted((name, hashlib.sha256(content).hexdigest()) for name, content in contents.items())
-    return hashlib.sha256(repr(digests).encode()).hexdigest()[:12]
 
 
 @dataclass(frozen=True)

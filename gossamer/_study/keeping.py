@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,6 +14,7 @@ from gossamer._results.recorded import is_run, read_info
 from gossamer._study._file import Study, Trial
 from gossamer._study._results import Cache
 from gossamer._study.trial_names import run_folder, why_not_opened
+from gossamer._util.digests import contents_hash
 from gossamer._util.files import named_from
 from gossamer.errors import RunError
 from gossamer.experiment import TAGS, Experiment, names_rules, split
@@ -28,7 +28,8 @@ def with_recipes(study: Study, out: Path, cache: Cache) -> Study:
     trials = (*study.trials, *study.validation)
     is_private = any(trial.experiment.train.is_private for trial in trials)
     if is_private and any(trial.experiment.data.files for trial in trials):
-        _check_no_samples(out)
+        runs = (run for run in out.glob(f"{RUNS}/*") if is_run(run) and "privacy" not in read_info(run))
+        refuse_earlier_samples([*out.glob(f"{COPIES}/data-*"), *runs])
     keeper = _Keeper(out.resolve(), cache, is_private)
     try:
         by_name = {run_folder(out, trial).name: keeper.recipe(trial) for trial in trials}
@@ -37,12 +38,11 @@ def with_recipes(study: Study, out: Path, cache: Cache) -> Study:
     return replace(study, recipes=Recipes(by_name, keeper.files))
 
 
-def _check_no_samples(out: Path) -> None:
-    """Raise RunError if an earlier form of a study has left copies of data, or runs that were not private."""
-    runs = (run for run in out.glob(f"{RUNS}/*") if is_run(run) and "privacy" not in read_info(run))
-    if found := sorted([*out.glob(f"{COPIES}/data-*"), *runs]):
+def refuse_earlier_samples(samples: Iterable[Path]) -> None:
+    """Raise RunError if an earlier form of a private study has left any of these files or folders."""
+    if found := sorted(samples):
         what = "holds the samples of an earlier study, which the folder of a private study must not contain"
-        raise RunError(what, str(out), f"choose another --out, or delete {', '.join(map(str, found))}")
+        raise RunError(what, str(found[0]), f"choose another --out, or delete {', '.join(map(str, found))}")
 
 
 class _Keeper:
@@ -101,7 +101,6 @@ class _Keeper:
         """Take over the files of a folder, and return where the `copies` among them will be."""
         paths = sorted(path.relative_to(scratch).as_posix() for path in scratch.rglob("*") if path.is_file())
         contents = {path: (scratch / path).read_bytes() for path in paths}
-        digests = [(path, hashlib.sha256(content).hexdigest()) for path, content in contents.items()]
-        folder = f"{section}-{hashlib.sha256(repr(digests).encode()).hexdigest()[:12]}"
+        folder = f"{section}-{contents_hash(contents)}"
         self.files |= {f"{folder}/{path}": content for path, content in contents.items()}
         return {path: self._out / COPIES / folder / copy.relative_to(scratch) for path, copy in copies.items()}
