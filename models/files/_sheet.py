@@ -151,12 +151,19 @@ def find_sheet(text: Text, wanted: frozenset[str]) -> Sheet:
 
 def _rows(text: Text, separator: str, before: int) -> Iterator[Row]:
     with text.open() as stream:
-        reader = csv.reader(islice(stream, before, None), strict=True, delimiter=separator)
+        is_spaced = _has_spaced_quotes(stream.read(_HEAD_LETTERS), separator)
+    with text.open() as stream:
+        reader = csv.reader(islice(stream, before, None), strict=True, delimiter=separator, skipinitialspace=is_spaced)
         try:
             for cells in reader:
                 yield reader.line_num + before, cells
         except csv.Error as error:
             raise csv.Error(f"line {reader.line_num + before}: {error}") from error
+
+
+def _has_spaced_quotes(start: str, separator: str) -> bool:
+    """Tell whether a quoted cell follows a space, as in `1, "a, b", 2`. Other quotes after a space are plain text."""
+    return bool(re.search(rf'[{separator}] +"(?:[^"]|"")*+"[{separator}\r\n]', start))
 
 
 def _is_empty(cells: Sequence[str]) -> bool:
@@ -174,7 +181,7 @@ def _separator(text: str) -> str:
 
     def numbers(separator: str) -> tuple[int, int]:
         try:
-            rows = list(csv.reader(head, delimiter=separator))
+            rows = list(csv.reader(head, delimiter=separator, skipinitialspace=True))
         except csv.Error:
             rows = []
         rows = [row for row in rows if len(row) > 1]

@@ -57,6 +57,13 @@ FORMS = {
     "bars": CLEAN.replace(",", "|"),
     "all quoted": written([NAMES, *ROWS], quoting=csv.QUOTE_ALL),
     "spaces around cells": CLEAN.replace(",", " , "),
+    "spaces before quoted text": "".join(
+        f'{a}, {b}, {c}, "{kind}", "{"note" if kind == "kind" else "fine, well, good"}"\n'
+        for a, b, c, kind in [NAMES, *ROWS]
+    ),
+    "quotes within text": "\n".join(
+        f"{line}, {'"very" fine' if n else 'note'}" for n, line in enumerate(CLEAN.splitlines())
+    ),
     "Excel's first line": "sep=;\r\n" + CLEAN.replace(",", ";"),
     "German Excel": written([NAMES, *[[german(cell) for cell in row] for row in ROWS]], ";"),
     "decimal commas, quoted": written([NAMES, *[[cell.replace(".", ",") for cell in row] for row in ROWS]]),
