@@ -484,8 +484,11 @@ def test_only_recorded_rounds_have_a_cost(tmp_path: Path) -> None:
 def test_an_earlier_run_has_no_cost_until_it_is_resumed(tmp_path: Path) -> None:
     file, folder = pair(tmp_path), tmp_path / "run"
     rows = (gs.run(file, out=folder, show=False).folder / "metrics.jsonl").read_bytes()
-    (folder / "workload.json").write_text('{"steps": "many"}')
-    assert gs.load(folder).cost is None
+    for damaged in ('{"steps": "many"}', '{"steps": [1.', "", "[" * 100_000):
+        (folder / "workload.json").write_text(damaged)
+        with pytest.raises(RunError, match=r"workload\.json: is damaged.*resume"):
+            _ = gs.load(folder).cost
+    assert gs.run(file, out=folder, resume=True, show=False).cost.seconds == pytest.approx(1.1304)
     (folder / "workload.json").unlink()
     assert gs.load(folder).cost is None and "modelled" not in gs.load(folder).report().read_text()
     cost = gs.run(file, out=folder, resume=True, show=False).cost
