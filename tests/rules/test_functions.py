@@ -78,6 +78,10 @@ def noise(self):
 def tick(self):
     self.k += 1
     return self.k, self.u
+def bump(self):
+    self.k += 1
+    self.b[:] += 1
+    return self.k
 @staticmethod
 def scaled(x, factor=2):
     return x * factor
@@ -103,6 +107,8 @@ i, self.b[i] = self.pair(); self.b
 low, high = self.extremes(self.a); k, u = self.tick(); [low, high, self.extremes(self.w)[1], k, u[0], len(u)]
 self.u[1] = 7; self.u[4] = 9; tail(self.u)
 self.a[count(self.n) - 5] *= 3; self.a
+[self.k, self.bump(), 7]
+np.clip(self.b * 2, self.bump() - 99.0, 99.0)
 self.fill(2); self.sort(); self.a + self.b
 a, b = self.both(self.w); self.scaled(a, factor=3) + Random.scaled(b)
 """.strip().split("\n")

@@ -91,3 +91,11 @@ def test_a_value_beyond_the_firmware_or_the_chip_is_found_once(tmp_path, text, n
 )
 def test_what_boards_can_do_is_no_finding(tmp_path, text):
     assert findings(tmp_path, text) == []
+
+
+@pytest.mark.parametrize("radio", ["range_m = 200.0, retries = 0", 'kind = "esp_now", throughput_kbps = 714'])
+def test_a_timing_that_the_model_does_not_use_is_no_finding(tmp_path, radio):
+    (tmp_path / "mine.toml").write_text(f"{EXPERIMENT}radio = {{ {radio} }}")
+    experiment = load_experiment(tmp_path / "mine.toml", ())
+    narrow = experiment.radio.model_copy(update={"window_max": 63})  # A file cannot give an option that has no effect.
+    assert unhonoured_options(experiment.model_copy(update={"radio": narrow})) == []
