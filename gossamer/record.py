@@ -71,6 +71,7 @@ from gossamer._results.references import stored_references
 from gossamer._system import system
 from gossamer._util.files import whole_file, write_whole
 from gossamer._util.rows import json_lines
+from gossamer._util.settings import read_text
 from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
@@ -205,7 +206,7 @@ class Recorder:
         self._save_info()
         path, rounds = self.folder / EXPERIMENT, self.experiment.experiment.rounds
         # Only this line changes, so that the paths of the folder's own copies stay as they are.
-        _write_whole(path, re.sub(r"(?m)^rounds = \d+", f"rounds = {rounds}", path.read_text("utf-8"), count=1))
+        _write_whole(path, re.sub(r"(?m)^rounds = \d+", f"rounds = {rounds}", read_text(path), count=1))
 
     def __enter__(self) -> Self:
         return self

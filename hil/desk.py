@@ -9,12 +9,12 @@ power = ["uhubctl", "-l", "1-4", "-p", "2", "-a", "cycle"]   # optional
 from __future__ import annotations
 
 import shlex
-import tomllib
 from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+from gossamer._util.settings import read_toml
 from gossamer.errors import ExperimentError, Problem
 from gossamer.hil._power import PowerSwitch
 from gossamer.hil.bench import as_mac
@@ -42,11 +42,7 @@ def read_switches(path: Path, warn: Callable[[str], None]) -> dict[int, PowerSwi
 
 
 def _read(path: Path) -> dict[int, tuple[str, tuple[str, ...]]]:
-    try:
-        tables = tomllib.loads(path.read_text("utf-8-sig"))
-    except (OSError, UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
-        what = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-        raise ExperimentError([Problem(str(path), "", f"cannot be read: {what}")]) from error
+    tables = read_toml(path).tables
     problems = [Problem(str(path), key, "unknown key", "allowed: [[board]] tables") for key in tables if key != "board"]
     boards: dict[int, tuple[str, tuple[str, ...]]] = {}
     entries = tables.get("board", [])

@@ -10,13 +10,13 @@ import inspect
 import json
 import re
 import shlex
-import tomllib
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial, wraps
 from typing import Final
 
+from gossamer._util.settings import parse_value
 from gossamer.errors import ExperimentError, GossamerError, Problem
 
 _Parameters = Mapping[str, inspect.Parameter]
@@ -94,8 +94,8 @@ def _as_item(override: str) -> str:
     if word.startswith('"'):  # Windows has these quotes.
         text = text.removesuffix('"')
     try:
-        value = tomllib.loads(f"value = {text}")["value"]
-    except tomllib.TOMLDecodeError:
-        value = text or ...
+        value = parse_value(text) if text else ...
+    except ExperimentError:
+        value = ...
     shown = json.dumps(value, ensure_ascii=False) if isinstance(value, str) else repr(value).replace("Ellipsis", "...")
     return f'"{key}": {shown}'

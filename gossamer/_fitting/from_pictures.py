@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import tempfile
-import tomllib
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -15,7 +14,8 @@ import numpy as np
 
 from gossamer._fitting.from_data import data_problem
 from gossamer._fitting.problem import Problem
-from gossamer.errors import GossamerError, RunError
+from gossamer._util.settings import parse_toml
+from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.fleet._folder.folder import is_fleet_folder
 from gossamer.fleet._traces.entries import Entry
 from gossamer.fleet._traces.pictures import INDEX, PICTURES, Shape, read_picture
@@ -84,8 +84,8 @@ def _shape(overrides: Sequence[str]) -> Shape:
     """Return the size to which the pictures are scaled. Raises GossamerError."""
     given = list(_SHAPE)
     for text in overrides:
-        with suppress(ValueError, KeyError, TypeError):  # another option; `data_problem` reports a malformed one
-            given = tomllib.loads(text)["model"]["input"]
+        with suppress(ExperimentError, KeyError, TypeError):  # another option; `data_problem` reports a malformed one
+            given = parse_toml(text, "--set")["model"]["input"]
     match given:
         case [int(height), int(width), 1 | 3 as colours] if 0 < height <= _SIDE_MAX and 0 < width <= _SIDE_MAX:
             return height, width, colours

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import time
-import tomllib
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
@@ -30,7 +29,8 @@ from gossamer._fitting.result import Found
 from gossamer._fitting.search import CHILDREN, Search, best
 from gossamer._fitting.settings import Tuned, tune_settings
 from gossamer._util.processors import processors
-from gossamer.errors import GossamerError
+from gossamer._util.settings import read_toml
+from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI
 from gossamer.fleet._folder.folder import is_fleet_folder
 from gossamer.runs._engines import check_engine
@@ -161,8 +161,8 @@ def _can_time(request: FitRequest, watcher: Watcher) -> bool:
 
 def _is_fleet(source: Path) -> bool:
     try:
-        return source.suffix == ".toml" and "fleet" in tomllib.loads(source.read_text("utf-8-sig"))
-    except OSError, ValueError, RecursionError:
+        return source.suffix == ".toml" and "fleet" in read_toml(source).tables
+    except ExperimentError:
         return False  # the loader says what is wrong
 
 

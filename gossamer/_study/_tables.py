@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import math
-import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, ValidationError
 
+from gossamer._util.settings import read_toml
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import NonNegative, Section, as_toml, explain, explain_unknown, frozen_tables, line_of, locate
-from gossamer.experiment._locate import quoting_advice
 
 Name = Annotated[str, Field(min_length=1, max_length=64)]
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
@@ -140,14 +139,8 @@ def is_fleet_study(path: Path) -> bool:
 
 
 def _read(path: Path) -> tuple[dict[str, Any], dict[tuple[str | int, ...], int]]:
-    try:
-        text = path.read_text("utf-8-sig")
-        return tomllib.loads(text), locate(text.replace("\r\n", "\n"))
-    except OSError as error:
-        raise ExperimentError([Problem(str(path), "", f"cannot be read: {error.strerror}")]) from error
-    except (UnicodeDecodeError, tomllib.TOMLDecodeError, RecursionError) as error:
-        mend = quoting_advice(text, str(error)) if isinstance(error, tomllib.TOMLDecodeError) else None
-        raise ExperimentError([Problem(str(path), "", f"not TOML: {error}", mend)]) from error
+    tables, text = read_toml(path)
+    return tables, locate(text)
 
 
 def _validate(path: Path, tables: dict[str, Any], lines: dict[tuple[str | int, ...], int]) -> StudyFile:

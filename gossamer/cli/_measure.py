@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import statistics
 import sys
-import tomllib
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -15,9 +14,10 @@ from typing import Any, Final
 from gossamer import __version__
 from gossamer._util.files import write_whole
 from gossamer._util.outputs import check_outputs
+from gossamer._util.settings import read_toml
 from gossamer._util.text import counted
 from gossamer.cli._judge import aside, print_object
-from gossamer.errors import GossamerError, RunError
+from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment._measurements import MEASURED_CHIP, Measurements, implausible
 from gossamer.hil.bench import Port
 from gossamer.runs._dialog import TerminalDialog
@@ -100,8 +100,8 @@ def _check_out(out: Path, *, is_emulated: bool) -> None:
 
 def _read_table(path: Path) -> dict[str, Any]:
     try:
-        return tomllib.loads(path.read_text("utf-8"))
-    except OSError, ValueError:
+        return read_toml(path).tables
+    except ExperimentError:
         return {}
 
 

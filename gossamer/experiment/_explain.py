@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from typing import Any, Final
 
+from gossamer._util.settings import name_foreign
+
 Key = tuple[str | int, ...]
 Finding = tuple[Key, str, str | None]
 
@@ -63,7 +65,7 @@ def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
     ):
         return key[:2], f"has a link of more than two entries, but {UNWEIGHTED}", WEIGHTS_IN_RULE
     if kind in _KINDS:
-        return key, f"is {_shown(given)}", f"allowed {_KINDS[kind]}"
+        return key, f"is {_shown(given)}{_with_foreign(given)}", f"allowed {_KINDS[kind]}"
     if kind in _BOUNDS:
         name, sign = _BOUNDS[kind]
         bound = context[name]
@@ -74,7 +76,7 @@ def explain(key: Key, detail: Mapping[str, Any], tag: str | None) -> Finding:
     if kind == "string_pattern_mismatch":
         run = "{1,32}" in context["pattern"]  # the name of a run at its broker
         allowed = "32 letters, digits, _ and -" if run else "64 letters, digits and . _ -, a letter or digit first"
-        return key, f"is {_shown(given)}", f"allowed up to {allowed}"
+        return key, f"is {_shown(given)}{_with_foreign(given)}", f"allowed up to {allowed}"
     if kind == "string_too_short":
         return key, "is empty", "write a name"
     if kind == "value_error":
@@ -98,7 +100,7 @@ def explain_unknown(
     close = close or [k for k in everywhere if k.partition(".")[2] == name][:1]
     elsewhere = {k.partition(".")[2]: k for k in everywhere}
     close = close or [elsewhere[k] for k in get_close_matches(name, elsewhere, 1, 0.8)]
-    return key, f"unknown {noun}", _allowed(allowed, close)
+    return key, f"unknown {noun}{_with_foreign(name)}", _allowed(allowed, close)
 
 
 def explain_choice(key: Key, given: Any, allowed: Sequence[str]) -> Finding:
@@ -106,12 +108,18 @@ def explain_choice(key: Key, given: Any, allowed: Sequence[str]) -> Finding:
     if given in allowed:  # a text, where they are numbers
         return key, f"is {_shown(given)}", f"write {given}, without quotes"
     close = get_close_matches(str(given), allowed, 1, 0.5) if isinstance(given, str) else []
-    return key, f"is {_shown(given)}", _allowed(allowed, close)
+    return key, f"is {_shown(given)}{_with_foreign(given)}", _allowed(allowed, close)
 
 
 def _allowed(allowed: Sequence[str], close: Sequence[str]) -> str:
     text = f"allowed {', '.join(allowed)}"
     return f"{text}; did you mean '{close[0]}'?" if close else text
+
+
+def _with_foreign(value: Any) -> str:
+    """Point out a character because of which a wrong text may look right."""
+    name = name_foreign(value) if isinstance(value, str) else None
+    return f", with the character {name}" if name else ""
 
 
 def _shown(value: Any) -> str:

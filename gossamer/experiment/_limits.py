@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import errno
 import math
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Final
 
 from gossamer.experiment._explain import Finding
@@ -21,15 +19,7 @@ from gossamer.experiment._topologies import (
 from gossamer.spec.constants import PolicyKind
 
 FILE_BYTES_MAX: Final = 1 << 31  # A data file may have this size, also after unpacking.
-TEXT_BYTES_MAX: Final = 1 << 27  # This is the limit for an experiment, a graph and a trace of absences.
 LINKS_MAX: Final = 50_000_000  # This allows 10,000 fully linked nodes.
-
-
-def read_text(path: Path) -> str:
-    """Return a file of settings. Raises OSError, also if it is too large, and UnicodeDecodeError."""
-    if (size := path.stat().st_size) > TEXT_BYTES_MAX:
-        raise OSError(errno.EFBIG, f"it has {size:,} bytes, but the limit is {TEXT_BYTES_MAX:,}", str(path))
-    return path.read_text("utf-8-sig")
 
 
 def check_links(topology: TopologySection, nodes: int, policy: PolicyKind) -> Iterator[Finding]:

@@ -10,9 +10,9 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from gossamer._util.settings import read_text
 from gossamer.errors import Problem
 from gossamer.experiment._explain import UNWEIGHTED, WEIGHTS_IN_RULE
-from gossamer.experiment._limits import read_text
 from gossamer.experiment._topologies import FileTopology
 
 
@@ -33,7 +33,7 @@ def read_links(
     """Return the links and what is wrong with the file, by line."""
     try:
         text = read_text(path)
-    except (OSError, UnicodeDecodeError) as error:
+    except (OSError, UnicodeError) as error:
         reason = getattr(error, "strerror", None) or "not a UTF-8 text"
         return (), [Problem(shown, "", f"cannot be read: {reason}", "topology.path is relative to the experiment file")]
     lines = {

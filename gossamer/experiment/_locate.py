@@ -1,4 +1,4 @@
-"""Find the line of every key in a TOML text that `tomllib` has already accepted."""
+"""Find the line of every key in a TOML text that the parser has already accepted."""
 
 from __future__ import annotations
 
@@ -20,17 +20,6 @@ _SCALAR = re.compile(r"[^,\]}\n#]*")
 def locate(text: str) -> dict[Path, int]:
     """Map the path of every key, table and array element to its line (from 1)."""
     return _Locator(text).lines
-
-
-def quoting_advice(text: str, error: str) -> str | None:
-    """Say how to write the key at which `tomllib` gave up, if it has a letter such as μ, which needs quotes."""
-    if not (place := re.search(r"\(at line (\d+), column (\d+)\)", error)):
-        return None
-    line, column = text.split("\n")[int(place[1]) - 1], int(place[2]) - 1
-    for key in re.finditer(r"([\w.-]+)\s*=", line):
-        if key.start() <= column < key.end(1) and not line[column].isascii():
-            return f'write the key in quotes: "{key[1]}"'
-    return None
 
 
 def line_of(lines: dict[Path, int], path: Path) -> int:

@@ -6,7 +6,6 @@ everything that depends on the experiment depends on the contents.
 
 from __future__ import annotations
 
-import tomllib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final, Literal, NamedTuple
@@ -14,10 +13,10 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 from pydantic import ValidationError, WithJsonSchema
 
 from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
+from gossamer._util.settings import read_toml
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._dump import as_toml
 from gossamer.experiment._explain import Finding, explain, explain_unknown
-from gossamer.experiment._limits import read_text
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._section import Section
 
@@ -213,23 +212,10 @@ def _explained(detail: Mapping[str, Any]) -> Finding:
 
 def read_measurements(path: Path) -> Measurements:
     """Read and validate a file. Raises ExperimentError, which names each problem with its line."""
-
-    def refusal(what: str, fix: str) -> ExperimentError:
-        return ExperimentError([Problem(str(path), "", what, fix)])
-
-    try:
-        text = read_text(path)
-        table = tomllib.loads(text)
-    except OSError as error:
-        fix = "`gossamer board calibrate --on hil` writes such a file"
-        raise refusal(f"cannot be read: {error.strerror}", fix) from error
-    except UnicodeDecodeError as error:
-        raise refusal("is not UTF-8 text", "save it as UTF-8") from error
-    except (ValueError, RecursionError) as error:
-        raise refusal(f"is damaged: {error}", MEASURE_AGAIN) from error
+    table, text = read_toml(path, "`gossamer board calibrate --on hil` writes such a file")
     figures, findings = validated(table)
     if figures is None:
-        lines = locate(text.replace("\r\n", "\n"))
+        lines = locate(text)
         raise ExperimentError(
             Problem(f"{path}:{line_of(lines, key)}" if key in lines else str(path), ".".join(map(str, key)), what, fix)
             for key, what, fix in findings

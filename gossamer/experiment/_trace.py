@@ -7,33 +7,33 @@ CSV with a line `node,leaves_s,returns_s` first, the last empty where a node doe
 from __future__ import annotations
 
 import csv
-import tomllib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from pydantic import ValidationError
 
-from gossamer.errors import Problem
+from gossamer._util.settings import read_text, read_toml
+from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._explain import explain, explain_unknown
-from gossamer.experiment._limits import read_text
 from gossamer.experiment._locate import line_of, locate
 from gossamer.experiment._radio import TimedAbsence
 
 _COLUMNS = list(TimedAbsence.model_fields)
+_RELATIVE = "churn.trace is relative to the experiment file"
 _Item = tuple[int, Any]  # line, what stands there
 
 
 def read_trace(path: Path, nodes: int, shown: str) -> tuple[tuple[TimedAbsence, ...], list[Problem]]:
     """Return the absences, in the file's order, and what is wrong with the file, by line."""
     try:
-        text = read_text(path)
-    except (OSError, UnicodeDecodeError) as error:
+        items = list(_toml_items(path) if path.suffix == ".toml" else _csv_items(read_text(path)))
+    except ExperimentError as error:
+        return (), list(error.problems)
+    except (OSError, UnicodeError) as error:
         reason = getattr(error, "strerror", None) or "not a UTF-8 text"
-        return (), [Problem(shown, "", f"cannot be read: {reason}", "churn.trace is relative to the experiment file")]
-    try:
-        items = list(_toml_items(text) if path.suffix == ".toml" else _csv_items(text))
-    except ValueError as error:
+        return (), [Problem(shown, "", f"cannot be read: {reason}", _RELATIVE)]
+    except (ValueError, csv.Error) as error:
         mend = f"a trace is CSV with the columns {','.join(_COLUMNS)}, or TOML with tables [[absent]] in a file *.toml"
         return (), [Problem(shown, "", str(error), mend)]
     found: list[tuple[int, TimedAbsence]] = []
@@ -72,12 +72,12 @@ def misfits(absences: Sequence[TimedAbsence], nodes: int) -> Iterator[tuple[int,
             until[node] = returns_s, leaves_s
 
 
-def _toml_items(text: str) -> Iterator[_Item]:
-    """Raises ValueError: it is no TOML, or has other keys."""
-    tables = tomllib.loads(text)
+def _toml_items(path: Path) -> Iterator[_Item]:
+    """Raises ExperimentError, and ValueError if the file has other keys."""
+    tables, text = read_toml(path, _RELATIVE)
     if set(tables) - {"absent"} or not isinstance(tables.get("absent", []), list):
         raise ValueError(f"has {', '.join(sorted(tables))}")
-    lines = locate(text.replace("\r\n", "\n"))
+    lines = locate(text)
     for number, table in enumerate(tables.get("absent", [])):
         yield line_of(lines, ("absent", number)), table
 

@@ -250,7 +250,7 @@ def test_files_that_are_not_experiments(tmp_path: Path, write) -> None:
         "1: not TOML: expected ']' at the end of a table declaration; column 12"
     ]
     assert "cannot be read: No such file" in problems(tmp_path / "none.toml")[0]
-    (tmp_path / "bad.toml").write_bytes(b"\xff\xfe")
+    (tmp_path / "bad.toml").write_bytes(b"\xff\xfe\x81")
     assert "is not UTF-8 text" in problems(tmp_path / "bad.toml")[0]
 
 

@@ -53,7 +53,7 @@ def test_a_file_from_notepad_is_read(tmp_path):
     path.write_text(text, "utf-8-sig", newline="\r\n")
     assert read_measurements(path) == expected
     path.write_text(text, "utf-16")
-    assert mentions(refusal(path), "save it as UTF-8")
+    assert read_measurements(path) == expected
 
 
 @pytest.mark.parametrize(

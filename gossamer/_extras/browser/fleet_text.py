@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import tomllib
 from collections.abc import Iterator
 from typing import Any, Final
 
+from gossamer._util.settings import TomlSyntaxError, parse_toml, read_text
 from gossamer.experiment import as_toml, dump
 from gossamer.fleet._config.fleet import Fleet, FleetLoader
 
@@ -16,7 +16,7 @@ def text_around_classes(fleet: Fleet) -> tuple[str, str]:
     """Return the text before and after the page's options. Comments stay unless other options are overridden."""
     loader = FleetLoader(fleet.path)
     tables = _without_changed(loader.written(fleet.overrides))
-    if tables == _without_changed(loader.written(())) and (parts := _cut(fleet.path.read_text("utf-8-sig"))):
+    if tables == _without_changed(loader.written(())) and (parts := _cut(read_text(fleet.path))):
         return parts
     name = tables.pop("name")
     last = tables.pop("fleet")
@@ -49,8 +49,8 @@ def _statements(text: str) -> Iterator[tuple[str, dict[str, Any]]]:
     for line in text.rstrip("\n").split("\n"):
         statement += f"{line}\n"
         try:
-            values = tomllib.loads(statement)
-        except tomllib.TOMLDecodeError:
+            values = parse_toml(statement, "the fleet file")
+        except TomlSyntaxError:
             continue  # The value goes on in the next line.
         yield statement, values
         statement = ""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import tomllib
 from collections.abc import Iterator, Mapping
 from difflib import SequenceMatcher
 from functools import cache
@@ -12,6 +11,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
+from gossamer._util.settings import read_toml
 from gossamer.experiment._explain import Finding, Key, explain, explain_unknown
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment._section import Section
@@ -47,7 +47,7 @@ _TABLES: Final[Mapping[str, type[Section]]] = {
 
 @cache
 def _tables() -> dict[str, dict[str, Any]]:
-    return tomllib.loads(Path(__file__).with_suffix(".toml").read_text("utf-8"))
+    return read_toml(Path(__file__).with_suffix(".toml")).tables
 
 
 @cache

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tomllib
 import zipfile
 from collections.abc import Mapping
 from contextlib import suppress
@@ -12,6 +11,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer._util.settings import read_toml
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment._data import DataSection
@@ -62,7 +62,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
     try:
         model, has_front = _read(source)
         rewriter = Rewriter(model)
-    except OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile:
+    except OSError, EOFError, ValueError, TypeError, KeyError, ExperimentError, MisfitError, zipfile.BadZipFile:
         return None
     rewriter.fold()
     if not has_front and order != "by_channel" and isinstance(front, dict) and front.get("kind") == "raw":
@@ -83,5 +83,5 @@ def _read(source: Path) -> tuple[dict[str, Any], bool]:
             about = json.loads(str(archive["about"]))
         model = layer_options(about["model"])
         return narrowed(model) if about.get("target") else model, about["front"] is not None
-    tables = tomllib.loads((folder / "experiment.toml").read_text("utf-8"))
+    tables = read_toml(folder / "experiment.toml").tables
     return layer_options(tables["model"]), DataSection(**frozen_tables(tables["data"])).kind == "fleet"

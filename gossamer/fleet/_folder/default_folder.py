@@ -5,7 +5,6 @@ That folder is `out` beside the file. A build records there which file it was ma
 
 from __future__ import annotations
 
-import tomllib
 from contextlib import suppress
 from difflib import SequenceMatcher
 from pathlib import Path
@@ -13,7 +12,8 @@ from typing import Any, Final
 
 from gossamer._system import quoted
 from gossamer._util.files import named_from, sorted_paths
-from gossamer.errors import GossamerError, RunError
+from gossamer._util.settings import read_toml
+from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.fleet._esp_idf.cmake import OUT, linked_folder
 from gossamer.fleet._folder.fingerprints import EARLIER
 from gossamer.fleet._folder.folder import FLEET_FILE, is_fleet_folder
@@ -104,8 +104,8 @@ def _likely_source(folder: Path, file: Path) -> Path:
 
 
 def _values(file: Path) -> dict[str, Any]:
-    with suppress(OSError, ValueError):
-        return tomllib.loads(file.read_text("utf-8-sig"))
+    with suppress(ExperimentError):
+        return read_toml(file).tables
     return {}
 
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import json
-import tomllib
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Self
 
 from gossamer._util.files import write_whole
-from gossamer.errors import RunError
+from gossamer._util.settings import read_text, read_toml
+from gossamer.errors import ExperimentError, RunError
 from gossamer.fleet._folder.folder import KEY, FleetFolder, is_fleet_folder
 from gossamer.hil.bench import as_mac
 from gossamer.spec.constants import COORDINATOR
@@ -49,13 +50,15 @@ class Register:
         if not path.exists():
             in_use = FleetFolder.read(out).boards if is_fleet_folder(out) and (out / KEY).exists() else 0
             return cls(path, dict.fromkeys(range(in_use), ""))
-        if b"\n<<<<<<< " in b"\n" + path.read_bytes():  # deleting it would free numbers that either copy gave out
-            mend = "correct it by keeping one MAC address for each number; `fleet flash` renumbers the other boards"
-            raise RunError("has a merge conflict, so two boards may have one number", str(path), mend)
         try:
-            entries = tomllib.loads(path.read_text("utf-8-sig"))
-        except ValueError as error:
-            raise RunError(f"is damaged: {error}", str(path), _RESTORE) from error
+            entries = read_toml(path).tables
+        except ExperimentError as error:
+            if _has_conflict(path):  # Deleting the file would free numbers that either copy gave out.
+                fix = "correct it by keeping one MAC address for each number; `fleet flash` renumbers the other boards"
+                raise RunError("has a merge conflict, so two boards may have one number", str(path), fix) from error
+            problem = error.problems[0]
+            fix = f"{problem.mend}; {_RESTORE}" if problem.mend else _RESTORE
+            raise RunError(problem.what, problem.where, fix) from error
         tables = {key: entry for key, entry in entries.items() if _is_table(entry)}
         entries |= {key: table["mac"] for key, table in tables.items()}
         for key, mac in entries.items():
@@ -90,6 +93,12 @@ class Register:
         if kind := self.kinds.get(number):
             value = f"{{ mac = {value}, board = {json.dumps(kind.board)}, wiring = {json.dumps(kind.wiring)} }}"
         return f"{number} = {value}\n"
+
+
+def _has_conflict(path: Path) -> bool:
+    with suppress(OSError, UnicodeError):
+        return "\n<<<<<<< " in f"\n{read_text(path)}"
+    return False
 
 
 def _is_table(entry: object) -> bool:

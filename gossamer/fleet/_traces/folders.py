@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._util.files import split_name
+from gossamer._util.settings import read_text
 from gossamer.errors import RunError
-from gossamer.experiment import read_text
 from gossamer.fleet._traces.cells import find_class
 from gossamer.fleet._traces.formats import CAPTURES, TABLES, is_imported
 from gossamer.fleet._traces.plain import plain_layout

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import tomllib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.settings import read_toml
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line
 
@@ -26,8 +26,8 @@ def check_spares(spares: Sequence[str], classes: Sequence[str]) -> None:
 
 def add_spares(fleet_file: Path, spares: Sequence[str]) -> None:
     """Append classes to a new fleet file, as its owner would. The weights must be trained before. Raises OSError."""
-    text = fleet_file.read_text("utf-8")
-    classes = tomllib.loads(text)["fleet"]["classes"]
+    tables, text = read_toml(fleet_file)
+    classes = tables["fleet"]["classes"]
     text = text.replace(f"classes = {as_toml_line(classes)}", f"classes = {as_toml_line([*classes, *spares])}", 1)
     text = re.sub(r"(?m)^(layers = \[[\d, ]+ )\d+\]", rf"\g<1>{len(classes) + len(spares)}]", text)
     fleet_file.write_text(text, "utf-8", newline="\n")

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._util.settings import read_text
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet, load_fleet
 from gossamer.fleet._traces.cells import need_class
@@ -112,10 +113,17 @@ def _labels_per_class(request: ImportRequest, fleet: Fleet | None) -> int:
     return (fleet and fleet.own.traces.labels_per_class) or _LABELS
 
 
+def _is_fleet_file(path: Path) -> bool:
+    """Tell whether a file has the section [fleet], even if it has mistakes."""
+    with suppress(UnicodeError):
+        return bool(re.search(r"(?m)^\s*\[fleet[].]", read_text(path)))
+    return False
+
+
 def _find_fleet(request: ImportRequest) -> Fleet | None:
     """Load the fleet file that is named, or else the only one beside the traces."""
     beside = [] if request.fleet else sorted(request.out.parent.glob("*.toml"))
-    files = [path for path in beside if re.search(rb"(?m)^\s*\[fleet[].]", path.read_bytes())]
+    files = [path for path in beside if _is_fleet_file(path)]
     if len(files) > 1:
         what = f"has several fleet files ({', '.join(path.name for path in files)})"
         raise RunError(what, str(request.out.parent), "choose one with --fleet")
