@@ -26,7 +26,7 @@ from gossamer.hil._backups import Borrowed, borrowed, sectors_of
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import Told, side_by_side
-from gossamer.hil.stream import SerialStream, gather
+from gossamer.hil.stream import GREETING, SerialStream, gather
 from gossamer.link.lines import Stream
 from gossamer.toolchain import Image, esp32s3
 
@@ -184,7 +184,7 @@ class Talk:
         while _GREETED not in said:
             if time.monotonic() > deadline_s:
                 raise RunError(f"it says nothing; seen: {readable(said.decode('latin-1')) or 'nothing'}", self._where)
-            self.send(b"?")
+            self.send(GREETING)
             asked += 1
             said += self.hear(lambda data: _GREETED in data, _ASK_AGAIN_S, missing_ok=True)
         self.hear(lambda data: (said + data).count(_GREETED + b"\0") >= asked, _ASK_AGAIN_S, missing_ok=True)
@@ -236,7 +236,7 @@ class Talk:
 
 def _arithmetic(board: Subject) -> str:
     with contextlib.closing(board.start()) as stream:
-        said = gather(stream, _LONG_S * board.slowness, lambda said: b"selftest ends" in said, prompt=b"\n")
+        said = gather(stream, _LONG_S * board.slowness, lambda said: b"selftest ends" in said, prompt=GREETING)
     verdict = judge(said.decode("latin-1"))
     if not verdict.passed:
         raise RunError("; ".join(verdict.lines()), board.name)

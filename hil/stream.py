@@ -14,7 +14,12 @@ from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil._devices import usb_ids
 from gossamer.link.lines import Stream
+from gossamer.spec.wire import cobs_encode
 
+# Tells a program that measures or tests a board which of its two lines to use (firmware/port/esp32s3/gs_lines.c).
+GREETING: Final = b"\0" + cobs_encode(b"GOSSAMER?") + b"\0"
+
+_PROMPT_EVERY_S: Final = 0.25  # Most programs never read their prompts, which fill a board's buffer after 85 s.
 _READ_BYTES: Final = 1 << 12
 _POLL_S: Final = 0.02
 _LOADED_S: Final = 0.1  # more than passes between fork and exec
@@ -125,12 +130,15 @@ class SerialStream:
 def gather(stream: Stream, time_s: float, enough: Callable[[bytes], bool], prompt: bytes = b"") -> bytes:
     """Do as `SerialStream.gather` with any stream."""
     said = b""
-    deadline_s = time.monotonic() + time_s
+    prompt_at_s = time.monotonic()
+    deadline_s = prompt_at_s + time_s
     with contextlib.suppress(ConnectionError):
         while time.monotonic() < deadline_s and not enough(said):
-            with contextlib.suppress(BlockingIOError):
-                if prompt:
+            if prompt and time.monotonic() >= prompt_at_s:
+                prompt_at_s = time.monotonic() + _PROMPT_EVERY_S
+                with contextlib.suppress(BlockingIOError):
                     stream.send(bytearray(prompt))
+            with contextlib.suppress(BlockingIOError):
                 said += stream.recv(_READ_BYTES)
             time.sleep(_POLL_S)
     return said

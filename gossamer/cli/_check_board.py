@@ -40,13 +40,14 @@ def board_at(path: str) -> Iterator[tuple[UsbBench, Port]]:
 def run_program(bench: UsbBench, port: Port, program: Path, end: bytes, timeout_s: float) -> bytes:
     """Flash a program, return what it prints up to `end`, and restore the flash. Raises RunError."""
     from gossamer.hil._backups import borrowed, sectors_of
+    from gossamer.hil.stream import GREETING
 
     contents = program.read_bytes()
     bench.take(port)
     with borrowed([port], [sectors_of(0, len(contents))], print_board) as (board,):
         board.write([(0, contents)])
         with contextlib.closing(bench.open(port, reset=True)) as stream:  # It answers on the line that prompts.
-            return stream.gather(timeout_s, lambda said: end in said, prompt=b"\n")
+            return stream.gather(timeout_s, lambda said: end in said, prompt=GREETING)
 
 
 def check_boards(paths: Sequence[str], *, as_json: bool) -> bool:

@@ -25,6 +25,7 @@ from gossamer.hil.bench import Port, as_mac
 from gossamer.hil.check import _SCRATCH_BYTES, Talk, _flash_times_us, _program, _subject
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import Told, for_each, side_by_side
+from gossamer.hil.stream import GREETING
 from gossamer.hil.usb import UsbBench
 from gossamer.runs._reference_work import Figures, ReferenceWork, round_figures
 from gossamer.timing._measured import modelled_figures
@@ -147,7 +148,7 @@ class _BarePrograms:
         board.write([(0, program.read_bytes())])
         with contextlib.closing(self._bench.open(board.port, reset=True)) as stream:
             # The program answers on the line that prompts.
-            said = stream.gather(_LISTEN_S, lambda said: end in said or board.interrupted.is_set(), prompt=b"\n")
+            said = stream.gather(_LISTEN_S, lambda said: end in said or board.interrupted.is_set(), prompt=GREETING)
         board.check_interrupt()
         if end not in said:
             what = f"the program did not finish; seen: {readable(said.decode('latin-1')) or 'nothing'}"

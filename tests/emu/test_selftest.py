@@ -92,13 +92,14 @@ def test_what_is_missing_is_told() -> None:
 @pytest.mark.slow
 def test_the_chip_in_an_emulator_passes(chain: Toolchain) -> None:
     labwired = pytest.importorskip("labwired", reason="labwired is not installed")
+    from gossamer.hil.stream import GREETING
     from gossamer.toolchain import esp32s3
 
     said = b""
     # labwired 0.25 lacks ee.ldf.128, and its lsxp and ssxp increment before the access instead of after it.
     image = esp32s3.build_selftest(wide_loads=False)
     with labwired.Sim(str(image.elf), chip="esp32s3") as board:
-        board.send_bytes(b"\n")  # chooses the UART
+        board.send_bytes(GREETING)  # chooses the UART
         for _ in range(200):
             try:
                 board.run_for("1ms")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pty
+import socket
 import termios
 import threading
 import time
@@ -17,7 +18,7 @@ import pytest
 
 from gossamer.hil import Port
 from gossamer.hil.locks import Locks
-from gossamer.hil.stream import SerialStream, user_of
+from gossamer.hil.stream import GREETING, SerialStream, gather, user_of
 from gossamer.hil.usb import UsbBench
 
 serial = pytest.importorskip("serial")
@@ -60,6 +61,21 @@ def test_a_port_without_control_lines_is_opened_and_its_board_cannot_be_reset(pl
     os.write(plug.master, b"half a li")
     assert stream.gather(5, lambda said: said.endswith(b"li")) == b"half a li"
     stream.close()
+
+
+def test_the_greeting_is_the_frame_that_the_firmware_expects() -> None:
+    assert GREETING == b"\0\nGOSSAMER?\0"  # as in tests/node/line_faults.c
+
+
+def test_a_board_that_takes_no_more_prompts_is_still_heard() -> None:
+    ours, boards = socket.socketpair()
+    with ours, boards:
+        ours.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            while True:
+                ours.send(bytes(4096))
+        boards.sendall(b"selftest ends")
+        assert gather(ours, 2, lambda said: said != b"", prompt=GREETING) == b"selftest ends"
 
 
 def test_opening_a_port_resets_nothing_and_a_reset_starts_the_program(

@@ -25,6 +25,7 @@ from gossamer.twin_emu._cycles.job import Samples, packed, write_job
 END: Final = b"bench ends"
 _MAIN: Final = FIRMWARE / "port" / "bench" / "main.c"
 _BOARD: Final = FIRMWARE / "port" / "esp32s3"
+_COBS: Final = FIRMWARE / "node" / "wire" / "gs_cobs.c"
 _RAM_BYTES: Final = 0x3FCE9700 - 0x3FC88000  # the internal RAM below the ROM's stack and variables
 _BOARD_CODE_BYTES, _BOARD_DATA_BYTES = 6 << 10, 4 << 10  # that a board's drivers take more than the emulator's
 _EMULATED_S: Final = 1800.0
@@ -79,7 +80,7 @@ class Bench:
         self._configure(is_board=True)
         return toolchain.build_image(
             toolchain.find(),
-            [*sorted(_BOARD.glob("*.[cS]")), *BARE_RUN_TIME, *self._sources],
+            [*sorted(_BOARD.glob("*.[cS]")), _COBS, *BARE_RUN_TIME, *self._sources],
             _BOARD / "link.ld",
             self._folder / "bench.elf",
             target=toolchain.Target.ESP32S3,

@@ -20,6 +20,10 @@ void gs_board_put(uint8_t byte);
 /* Return the next byte that was received, or -1. Where the line has flow control, nothing is lost. */
 int gs_board_get(void);
 
+/* Whether a decoded frame comes from the PC. A board with several lines asks this in gs_board_get and gs_board_wait to
+   choose one, and delivers no byte before (port/esp32s3/gs_lines.h). A program with frames of its own defines it. */
+bool gs_board_is_from_host(const uint8_t *frame, size_t len);
+
 /* Optional, for a line that moves whole blocks. Without one, the first returns false and the second 0. With one, all
    received bytes come from gs_board_get_block, which returns how many there were. */
 bool gs_board_put_block(const uint8_t *bytes, size_t len);

@@ -71,17 +71,26 @@ uint32_t gs_board_ticks(void)
     return polls / POLLS_A_TICK;
 }
 
-void gs_board_wait(void)
+/* The timer interrupts within a millisecond. */
+static void sleep_until_interrupt(void)
 {
-    static uint32_t seen;
     const uint32_t before = gs_close_interrupts();
-    if (!gs_lines_heard() && gs_board_ticks() == seen) {
+    if (!gs_lines_heard()) {
         const uint32_t busy = gs_board_busy_cycles(); /* which the interrupt to come does not move on */
         __asm__ volatile("waiti 0" ::: "memory");
         (void)gs_close_interrupts();
         away_cycles += gs_board_busy_cycles() - busy;
     }
     gs_open_interrupts(before);
+}
+
+void gs_board_wait(void)
+{
+    static uint32_t seen;
+    while (!gs_lines_heard() && gs_board_ticks() == seen) {
+        sleep_until_interrupt();
+        gs_lines_choose();
+    }
     seen = gs_board_ticks();
 }
 

@@ -3,7 +3,10 @@
    full packets ESP-IDF 5, usb_serial_jtag_ll.h. */
 #include "gs_lines.h"
 
+#include <string.h>
+
 #include "gs_board.h"
+#include "gs_cobs.h"
 
 #ifndef REGISTER /* tests have their own */
 #define REGISTER(address) (*(volatile uint32_t *)(address))
@@ -24,16 +27,25 @@
 #define USB_INTERRUPTS_OFF REGISTER(0x60038014u) /* those that were raised */
 #define USB_PACKET_CAME (1u << 2)
 #define USB_INTERRUPT_NUMBER REGISTER(0x600C2180u)
+#define USB_PACKET_BYTES 64u
 
 /* At 240 MHz; what is slower waits longer. */
 #define UART_ROOM_CYCLES 240000000u /* 1 s: a UART sends on by itself, but an emulated one waits for its reader */
 #define USB_ROOM_CYCLES 4800000u    /* 20 ms: a host that reads asks every millisecond */
 #define UART_BYTE_CYCLES 48000u     /* 200 us, more than a byte takes */
 #define RING_BYTES 4096u            /* a power of two */
+#define FIRST_FRAME_BYTES (RING_BYTES / 4) /* A longer frame cannot choose a line. The PC begins with a short one. */
 
-typedef enum { LINE_ANY, LINE_UART, LINE_USB } line_t;
+typedef enum { LINE_UART, LINE_USB, LINE_ANY } line_t;
 
-static volatile line_t line;
+/* The receiver of a line while none is chosen. Its buffer lies in the upper half of the ring, which is unused then. */
+typedef struct {
+    gs_cobs_t decoder;
+    volatile size_t frame_len; /* If it is not 0, the line is not read until gs_lines_choose has seen the frame. */
+} candidate_t;
+
+static volatile line_t line = LINE_ANY;
+static candidate_t candidates[LINE_ANY];
 static bool is_uart_deaf; /* nobody took the last bytes: do not wait again */
 static bool is_usb_deaf;
 static uint8_t ring[RING_BYTES];
@@ -100,10 +112,39 @@ void gs_board_put(uint8_t byte)
     }
 }
 
+/* The greeting of the programs that measure or test a board: GREETING in hil/stream.py. Their commands are single
+   letters, which any stream of text contains. */
+__attribute__((weak)) bool gs_board_is_from_host(const uint8_t *frame, size_t len)
+{
+    static const char greeting[] = "GOSSAMER?";
+    return len == sizeof greeting - 1 && memcmp(frame, greeting, len) == 0;
+}
+
+void gs_lines_choose(void)
+{
+    for (line_t from = LINE_UART; from < LINE_ANY && line == LINE_ANY; ++from) {
+        candidate_t *candidate = &candidates[from];
+        const size_t len = candidate->frame_len;
+        if (len == 0) {
+            continue;
+        }
+        if (gs_board_is_from_host(candidate->decoder.buffer, len)) {
+            /* The program receives this frame too. No interrupt writes to the ring's lower half before `line` is set. */
+            ring_in = (uint32_t)gs_cobs_encode(candidate->decoder.buffer, len, ring);
+            line = from;
+        } else {
+            candidate->frame_len = 0;
+        }
+    }
+}
+
 int gs_board_get(void)
 {
     if (ring_in == ring_out) {
-        return -1;
+        gs_lines_choose();
+        if (ring_in == ring_out) {
+            return -1;
+        }
     }
     const uint8_t byte = ring[ring_out % RING_BYTES];
     ring_out = ring_out + 1;
@@ -115,35 +156,38 @@ bool gs_lines_heard(void)
     return ring_in != ring_out;
 }
 
-static bool has_ring_room(void)
+static bool can_take(line_t from)
 {
-    return ring_in - ring_out < RING_BYTES;
+    return line == LINE_ANY ? candidates[from].frame_len == 0 : ring_in - ring_out < RING_BYTES;
 }
 
 static void take(line_t from, uint8_t byte)
 {
-    if (line == LINE_ANY) {
-        line = from;
-    }
     if (line == from) {
         ring[ring_in % RING_BYTES] = byte;
         ring_in = ring_in + 1;
+    } else if (line == LINE_ANY && gs_cobs_feed(&candidates[from].decoder, byte)) {
+        candidates[from].frame_len = candidates[from].decoder.len;
     }
 }
 
+/* Each loop ends after one full FIFO, so that a line that never pauses starves neither the other nor the program. */
 void gs_lines_receive(void)
 {
-    while (has_ring_room() && UART_RECEIVED(UART_STATUS) > 0) {
+    for (uint32_t i = 0; i < UART_FIFO_BYTES && can_take(LINE_UART) && UART_RECEIVED(UART_STATUS) > 0; ++i) {
         take(LINE_UART, (uint8_t)UART_FIFO);
     }
     USB_INTERRUPTS_OFF = USB_PACKET_CAME; /* first: the next packet raises it again */
-    while (has_ring_room() && (USB_CONF & USB_HAS_BYTE) != 0) {
+    for (uint32_t i = 0; i < USB_PACKET_BYTES && can_take(LINE_USB) && (USB_CONF & USB_HAS_BYTE) != 0; ++i) {
         take(LINE_USB, (uint8_t)USB_FIFO);
     }
 }
 
 void gs_lines_init(void)
 {
+    for (line_t from = LINE_UART; from < LINE_ANY; ++from) {
+        gs_cobs_init(&candidates[from].decoder, ring + RING_BYTES / 2 + from * FIRST_FRAME_BYTES, FIRST_FRAME_BYTES);
+    }
     USB_INTERRUPT_NUMBER = GS_INTERRUPT_USB;
     USB_INTERRUPTS = USB_PACKET_CAME;
 }
