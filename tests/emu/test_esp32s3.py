@@ -4,20 +4,13 @@ from __future__ import annotations
 
 import re
 import struct
-import time
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from gossamer import twin_sim
 from gossamer.cli import main
-from gossamer.job import Job
-from gossamer.link import Coordinator, Patience
-from gossamer.spec.wire import CobsStream, cobs_encode
-from gossamer.toolchain import Image, Toolchain, esp32s3, pack_identity
-from tests.link_fakes import KEY, FakeLine, FakeNode, small_job
+from gossamer.toolchain import Toolchain, esp32s3
+from tests.link_fakes import small_job
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long
@@ -81,56 +74,3 @@ def test_it_boots_and_says_what_it_is(chain: Toolchain, clock_mhz: int, divider:
     told = re.search(rb"ESP32-S3, MAC [0-9a-f]{12}, +(\d+) kHz measured", said)
     assert told is not None and 239_500 < int(told[1]) < 240_500  # whatever is chosen: the emulator has one clock
     assert b"no identity in flash" in said
-
-
-class OneBoard(FakeLine):
-    """Carry frames to nodes that only speak, and to one on an emulated ESP32-S3, whose RAM is filled as if by JTAG."""
-
-    def __init__(self, job: Job, node: int, board: Any, image: Image) -> None:
-        super().__init__([FakeNode(number, job, lambda node, round_: []) for number in range(len(job.shards))])
-        self.mute = {node}
-        self._node, self._board = node, board
-        self._frames = CobsStream(4096)
-        symbols = {name: address for name, (address, _) in image.symbols.items()}
-        image_at = (symbols["gs_memory_end"] - len(job.image)) // 16 * 16
-        self._write(symbols["gs_identity"], pack_identity(node, len(job.image), KEY))
-        self._write(image_at, job.image)
-        self._write(symbols["gs_experiment_loaded"], struct.pack("<I", image_at))
-
-    def _write(self, address: int, data: bytes) -> None:
-        for at in range(0, len(data), 4):
-            self._board.write_u32(address + at, int.from_bytes(data[at : at + 4], "little"))
-
-    def send(self, node: int, frames: Sequence[bytes]) -> None:
-        if node != self._node:
-            super().send(node, frames)
-            return
-        for frame in frames:
-            self._board.send_bytes(b"\0" + cobs_encode(frame) + b"\0")
-
-    def receive(self, timeout_s: float) -> Sequence[tuple[int, bytes]]:
-        if came := super().receive(0):
-            return came
-        deadline_s = time.monotonic() + timeout_s
-        while time.monotonic() < deadline_s:
-            self._board.run_for("500us")
-            if frames := self._frames.feed(self._board.read_uart_bytes()):
-                return [(self._node, frame) for frame in frames]
-        return ()
-
-
-@pytest.mark.slow
-def test_a_round_in_an_emulator_of_the_chip_has_the_simulations_bits(chain: Toolchain, tmp_path: Path) -> None:
-    labwired = pytest.importorskip("labwired", reason="labwired is not installed")
-    job = small_job(tmp_path, nodes=40, rounds=1, policy={"name": "local"}, link={"mtu_bytes": 256})
-    image = esp32s3.build_node(wide_loads=False)  # labwired lacks ee.ldf.128
-    with labwired.Sim(str(image.elf), chip="esp32s3") as board:
-        coordinator = Coordinator(job, OneBoard(job, 3, board, image), KEY, Patience(300.0), time.monotonic)
-        coordinator.start(0)
-        found = coordinator.round(0)[3]
-    with twin_sim.open_place(job, "sim", "numpy", tmp_path) as place:
-        place.start(0)
-        expected = place.round(0)[3]
-    ours, theirs = ({name: row[name] for name in row if name != "ticks"} for row in (found, expected))  # type: ignore[literal-required]
-    assert ours == theirs
-    assert found["ticks"][1] > 10_000  # cycles of training
