@@ -60,6 +60,8 @@ def total(x):
     return low.sum() + high.sum() + k
 def at(x, k):
     return x[k], x * 2
+def digits(a, b, c):
+    return 100 * a + 10 * b + c
 def tail(x):
     return x[1:]
 def again(x):
@@ -107,8 +109,8 @@ i, self.b[i] = self.pair(); self.b
 low, high = self.extremes(self.a); k, u = self.tick(); [low, high, self.extremes(self.w)[1], k, u[0], len(u)]
 self.u[1] = 7; self.u[4] = 9; tail(self.u)
 self.a[count(self.n) - 5] *= 3; self.a
-[self.k, self.bump(), 7]
-np.clip(self.b * 2, self.bump() - 99.0, 99.0)
+[digits(self.k, self.bump(), 7)]
+np.where(self.b > 0.5, self.bump() * 2.0, 0.5) + self.b
 self.fill(2); self.sort(); self.a + self.b
 a, b = self.both(self.w); self.scaled(a, factor=3) + Random.scaled(b)
 """.strip().split("\n")
