@@ -102,8 +102,12 @@ def test_a_character_that_looks_right_is_named(line, words):
         ("topology.kind=r\u0456ng", ("topology.kind", "cyrillic", "'ring'")),
         ("train.lr\u200b=1", ("unknown key", "zero width space")),
         ("experiment.name=Kü\u00a0che", ("experiment.name", "no-break space")),
+        ("topology.kind=[1]", ("topology.kind", "allowed", "ring")),
+        ("data.partition={}", ("data.partition", "allowed")),
+        ('model.weights="a\\u0000.npz"', ("model.weights", "U+0000")),
+        ('data.file=["a.csv", "\\u0000"]', ("data.file", "U+0000")),
     ],
-    ids=range(6),
+    ids=range(10),
 )
 def test_overrides_are_refused_in_the_same_way(tmp_path, override, words):
     with pytest.raises(ExperimentError) as error:
