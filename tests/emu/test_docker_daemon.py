@@ -8,13 +8,15 @@ import re
 import socketserver
 import tempfile
 import threading
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 import pytest
 
 from gossamer.cli import main
-from gossamer.twin_emu._containers import _docker
+from gossamer.errors import RunError
+from gossamer.twin_emu._containers import _container_image, _docker
 
 pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 # Docker's package leaves a socket open where no daemon answers.
@@ -31,13 +33,21 @@ class Daemon(BaseHTTPRequestHandler):
             "/version": {"ApiVersion": "1.41"},
             "/_ping": "OK",
             "/containers/json": [{"Id": name} for name in self.server.removals if name != "image"],
-            "/images/json": [{"Id": "image"}],
-            "/images/image/json": {"Id": "image", "RepoTags": ["gossamer:old"]},
+            "/images/json": [] if "reference" in self.path else [{"Id": "image", "RepoTags": ["gossamer:old"]}],
         }
         for name in self.server.removals:
             container = {"Id": name, "Name": f"/{name}", "Config": {"Labels": labels}, "Mounts": []}
             answers[f"/containers/{name}/json"] = container
-        self.answer(200, answers[path])
+        if path == self.server.failing:
+            self.answer(500, {"message": "the daemon is shutting down"})
+        elif path in answers:
+            self.answer(200, answers[path])
+        else:  # Another job has removed the image since it was listed.
+            self.answer(404, {"message": "No such image"})
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.answer(500, {"message": "no space left on device"})
 
     def do_DELETE(self):
         status, message = self.server.removals[re.search(r"/(\w+)\?", self.path)[1]]
@@ -58,6 +68,7 @@ def server(tmp_path, monkeypatch):
     for name in ("DOCKER_HOST", "DOCKER_CONTEXT"):
         monkeypatch.delenv(name, raising=False)
     with tempfile.TemporaryDirectory() as short, socketserver.UnixStreamServer(f"{short}/socket", Daemon) as server:
+        server.failing = None
         server.removals, server.url = {}, f"unix://{short}/socket"
         threading.Thread(target=server.serve_forever, args=[0.01]).start()
         yield server
@@ -116,3 +127,30 @@ def test_a_failed_removal_is_reported(image_status, is_image_reported, server, t
     out, err = capsys.readouterr()
     assert re.findall(r"removed \w+ (\S+)", out) == ["fine", "gone", "going"]
     assert "stuck: device or resource busy" in err and ("gossamer:old" in err) == is_image_reported
+
+
+@pytest.mark.parametrize(("status", "said"), [(404, "nothing is left"), (200, "removed image gossamer:old")])
+def test_an_image_that_another_job_removes_is_no_error(status, said, server, monkeypatch, capsys):
+    monkeypatch.setenv("DOCKER_HOST", server.url)
+    server.removals["image"] = status, ""
+    assert main(["emu", "clean", "--images"]) == 0
+    assert said in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("kind", ["containers", "images"])
+def test_a_failed_listing_is_reported_in_the_daemons_words(kind, server, monkeypatch, capsys):
+    monkeypatch.setenv("DOCKER_HOST", server.url)
+    server.failing = f"/{kind}/json"
+    assert main(["emu", "clean", "--images"]) == 2
+    said = capsys.readouterr().err
+    assert f"{kind}: the daemon is shutting down" in said and "http" not in said
+
+
+def test_a_failed_import_is_reported_in_the_daemons_words(server, tmp_path, monkeypatch):
+    monkeypatch.setenv("DOCKER_HOST", server.url)
+    (tmp_path / "loader").write_bytes(b"ELF")
+    monkeypatch.setattr(_container_image, "find_emulator", lambda: "qemu")
+    monkeypatch.setattr(_container_image, "_files", lambda _: [("/lib/ld-linux.so", tmp_path / "loader")])
+    with closing(_docker.connect()) as client, pytest.raises(RunError, match=r"emulator:\w+: no space left") as error:
+        _container_image.ensure_image(client, None)
+    assert "http" not in str(error.value)

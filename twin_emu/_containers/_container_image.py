@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from gossamer.errors import RunError
 from gossamer.toolchain import command_of, find_emulator
+from gossamer.twin_emu._containers._docker import errors, explaining, explanation, list_images
 
 REPOSITORY: Final = "gossamer-emulator"
 LABEL: Final = "gossamer.emulator=1"
@@ -31,7 +32,7 @@ def ensure_image(client: Any, given: str | None) -> str:
     Its tag is a hash of its files: another emulator is another image. Raises RunError.
     """
     if given is not None:
-        if not client.images.list(name=given):
+        if not list_images(client, name=given):
             mend = f"make it with `docker build -t {shlex.quote(given)} twin_emu`, or leave emu.image out"
             raise RunError("Docker has no such image", f"emu.image = {given}", mend)
         return given
@@ -42,30 +43,32 @@ def ensure_image(client: Any, given: str | None) -> str:
         text.update(path.read_bytes())
     tag = text.hexdigest()[:16]
     name = f"{REPOSITORY}:{tag}"
-    if client.images.list(name=name):
+    if list_images(client, name=name):
         return name
     loader = next(name for name, _ in files if "ld-linux" in name)
     entry = f'["{loader}", "--library-path", "{_LIBRARIES}", "{QEMU}"]'
     changes = [f"ENTRYPOINT {entry}", f"LABEL {LABEL}"]
-    said = client.api.import_image_from_data(_tar(files), repository=REPOSITORY, tag=tag, changes=changes)
-    if not client.images.list(name=name):
+    with explaining(f"import the image {name}"):
+        said = client.api.import_image_from_data(_tar(files), repository=REPOSITORY, tag=tag, changes=changes)
+    if not list_images(client, name=name):
         raise RunError(f"Docker rejects the image: {said}", name, "see the log of the daemon, and its free space")
     return name
 
 
 def remove_unused(client: Any, failed: Callable[[str], object] = lambda why: None) -> list[str]:
     """Remove the images that we made and no container uses; return their names. `failed` is told of each refusal."""
-    from docker.errors import APIError
-
     removed = []
-    for image in client.images.list(filters={"label": LABEL}):
-        name = (image.tags or [image.id])[0]
+    for image in list_images(client, filters={"label": LABEL}):
+        name = next((tag for tag in image.get("RepoTags") or () if tag != "<none>:<none>"), image["Id"])
         try:
-            client.images.remove(image.id)
+            client.api.remove_image(image["Id"])
             removed.append(name)
-        except APIError as error:
-            if error.status_code not in (HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND):  # in use, or gone already
-                failed(f"Docker cannot remove image {name}: {error.explanation}")
+        except errors() as error:
+            if getattr(error, "status_code", None) not in (
+                HTTPStatus.CONFLICT,
+                HTTPStatus.NOT_FOUND,
+            ):  # in use, or gone
+                failed(f"Docker cannot remove image {name}: {explanation(error)}")
     return removed
 
 

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
@@ -102,7 +102,9 @@ def sweep(client: Any, failed: Callable[[str], object] = lambda why: None) -> li
     `failed` is told of each container that stays; the next sweep tries it again.
     """
     removed = []
-    for container in client.containers.list(all=True, filters={"label": OWNER_LABEL}, ignore_removed=True):
+    with explaining("list its containers"):
+        containers = client.containers.list(all=True, filters={"label": OWNER_LABEL}, ignore_removed=True)
+    for container in containers:
         label = container.labels.get(OWNER_LABEL, "")
         boot, _, process = label.partition(" ")
         pid = process.partition(" ")[0]
@@ -205,6 +207,21 @@ def copy_words(line: Any, log: Path) -> None:
 def explanation(error: Exception) -> str:
     """Return what the daemon says of an error."""
     return str(getattr(error, "explanation", None) or error)
+
+
+@contextlib.contextmanager
+def explaining(action: str) -> Iterator[None]:
+    """Turn the client's errors into a RunError with the daemon's own words."""
+    try:
+        yield
+    except errors() as error:
+        raise RunError(f"Docker cannot {action}: {explanation(error)}", mend="see the daemon's log") from error
+
+
+def list_images(client: Any, **selection: Any) -> list[dict[str, Any]]:
+    """List images without inspecting them, which fails if another job has just removed one. Raises RunError."""
+    with explaining("list its images"):
+        return list(client.api.images(**selection))
 
 
 def errors() -> tuple[type[Exception], ...]:

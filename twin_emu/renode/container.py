@@ -23,6 +23,7 @@ from gossamer.twin_emu._containers._docker import (
     copy_words,
     errors,
     explanation,
+    list_images,
     owner,
     remove,
     sweep,
@@ -128,7 +129,7 @@ def check(renode: Sequence[str]) -> None:
 
 def _empty_image(client: Any) -> str:
     """Return an image of nothing: all that Renode needs is of this machine."""
-    if not client.images.list(name=_IMAGE):
+    if not list_images(client, name=_IMAGE):
         packed = io.BytesIO()
         with tarfile.open(fileobj=packed, mode="w") as archive:
             entry = tarfile.TarInfo("tmp")
