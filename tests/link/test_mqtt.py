@@ -520,6 +520,13 @@ def test_a_broker_is_told_before_a_record_begins(tmp_path: Path, capsys: pytest.
         ("mqtt://ann:secret@a", PASSWORD_VARIABLE),
         ("mqtt://a/b", "must end after the port"),
         ("mqtt://a:99999", "range"),
+        *((f"mqtt://{host}:1", "not a host name") for host in ("127.0.0..1", ".a", "a..b", "a.b..", ".", "a b", "a,b")),
+        *(
+            (f"mqtt://{host}", "not a host name")
+            for host in ("127.0.0.256", "a" * 64, "a." * 126 + "aa", "a\0", "a\udcff")
+        ),
+        ("mqtt://bro\u200bker", "zero width space"),
+        ("mqtt://ann\udcff@a", "user"),
     ],
 )
 def test_no_address(text: str, says: str) -> None:
@@ -529,5 +536,7 @@ def test_no_address(text: str, says: str) -> None:
 
 def test_addresses() -> None:
     assert Address.parse("mqtt://a") == Address("a", 1883)
+    for host in ("my_broker-1.local.", "küche.example", "10.0.0.255", "a" * 63, "a." * 126 + "a"):
+        assert Address.parse(f"mqtt://{host}").host == host
     assert Address.parse("mqtts://ann@a:99/") == Address("a", 99, True, "ann")
     assert str(Address.parse("mqtts://ann@[::1]")) == "mqtts://ann@[::1]:8883"
