@@ -7,12 +7,16 @@ import queue
 import secrets
 import socket
 import ssl
+import struct
 import sys
+import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from enum import Enum, auto
 from typing import Any, Final
 
+from gossamer._system import IS_WINDOWS
 from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
 
@@ -25,6 +29,7 @@ _PROBE_S: Final = 10.0
 _BROKER_PATIENCE_S: Final = 120.0  # with one that is away
 _RETAINED_PAUSE_S: Final = 1.0
 _FULL_PAUSE_S: Final = 0.01
+_LINGER_NEVER: Final = struct.pack("HH" if IS_WINDOWS else "ii", 1, 0)  # Closing discards what has not been sent.
 _REACH_MEND: Final = (
     "start it, or name another; a Mosquitto without a `listener` in its file accepts only local clients"
 )
@@ -32,6 +37,14 @@ _OTHER_HOST: Final = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509
 _BAD_LOGIN: Final = (134, 135)  # MQTT's reason codes. Others, such as "server unavailable", may pass.
 _LOGIN_MEND: Final = f"check the user in the broker's address and the password in {PASSWORD_VARIABLE}"
 _ACL_MEND: Final = "its ACL must allow these topics"
+
+
+class Delivery(Enum):
+    """What became of a message that is sent now or never."""
+
+    ACCEPTED = auto()  # The broker has received it.
+    DROPPED = auto()  # It never left this process.
+    UNCONFIRMED = auto()  # It may have reached the broker, but this machine no longer tries to send it.
 
 
 class Client:
@@ -54,7 +67,6 @@ class Client:
         standing: bool = False,
     ) -> None:
         from paho.mqtt import client as mqtt
-        from paho.mqtt.enums import CallbackAPIVersion
 
         self.address = address
         self.prefix = f"gossamer/{run}"
@@ -71,10 +83,7 @@ class Client:
         self._last: Any = None
         self._refused: str | None = None
         self._fatal: RunError | None = None  # Why connecting again is of no use.
-        # Brokers need not take more than 23 letters and digits (MQTT 3.1.1, 3.1.3.1).
-        name = f"gs{''.join(filter(str.isalnum, end))[:11]}{secrets.token_hex(5)}"
-        self._mqtt = client = mqtt.Client(CallbackAPIVersion.VERSION2, client_id=name, protocol=mqtt.MQTTv311)
-        client.on_socket_open = _send_without_delay
+        self._mqtt = client = self._new_paho_client()
         client.on_connect = self._connected
         client.on_disconnect = self._disconnected
         client.on_connect_fail = client.on_log = self._note_tls_error
@@ -82,7 +91,6 @@ class Client:
         client.on_message = self._arrived
         client.reconnect_delay_set(1, 2)
         client.max_inflight_messages_set(1000)
-        self._secure()
         self._connect(wait_s)
         try:
             if probe_bytes is not None:
@@ -114,6 +122,35 @@ class Client:
     def publish(self, topic: str, payload: bytes) -> None:
         """Send a message on a topic below the run's; it waits while the broker is away. Raises RunError."""
         self._publish(f"{self.prefix}/{topic}", payload)
+
+    def publish_by(self, topic: str, payload: bytes, deadline_s: float) -> Delivery:
+        """Send a message on a topic below the run's before a Unix time, or never. This blocks until then at most.
+
+        The message gets a connection of its own, so it is only sent if the broker has just answered. That connection
+        is reset at the deadline, which empties the kernel's buffer. With QoS 0, neither paho nor the broker keeps it
+        for later. The clock is the wall's, because the monotonic one stops while a laptop sleeps.
+        """
+        client = self._new_paho_client()
+        answered = threading.Event()
+        client.on_unsubscribe = lambda *_: answered.set()
+        client.connect_timeout = max(deadline_s - time.time(), POLL_S)
+        try:
+            client.connect(self.address.host, self.address.port, _KEEPALIVE_S)
+        except OSError:
+            return Delivery.DROPPED
+        if (connection := client.socket()) is None:
+            return Delivery.DROPPED
+        with connection:
+            with suppress(OSError):  # The broker may have reset it already.
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_NEVER)
+            if not _serve_until(client, client.is_connected, deadline_s) or time.time() >= deadline_s:
+                return Delivery.DROPPED
+            client.publish(f"{self.prefix}/{topic}", payload, qos=0)
+            client.unsubscribe(f"{self.prefix}/{topic}")  # A broker answers this after it has read the message.
+            if not _serve_until(client, answered.is_set, deadline_s):
+                return Delivery.UNCONFIRMED
+            client.disconnect()
+            return Delivery.ACCEPTED
 
     def _publish(self, topic: str, payload: bytes, *, retain: bool = False) -> None:
         """Queue a message in paho, which drops it while 65,535 are unacknowledged. With other codes, it is kept."""
@@ -172,15 +209,24 @@ class Client:
         self._mqtt.disconnect()
         self._mqtt.loop_stop()
 
-    def _secure(self) -> None:
+    def _new_paho_client(self) -> Any:
+        """Return a client with the address's login and certificates, which is not connected yet."""
+        from paho.mqtt import client as mqtt
+        from paho.mqtt.enums import CallbackAPIVersion
+
+        # Brokers need not take more than 23 letters and digits (MQTT 3.1.1, 3.1.3.1).
+        name = f"gs{''.join(filter(str.isalnum, self.name))[:11]}{secrets.token_hex(5)}"
+        client = mqtt.Client(CallbackAPIVersion.VERSION2, client_id=name, protocol=mqtt.MQTTv311)
+        client.on_socket_open = _send_without_delay
         if self.address.user is not None:
-            self._mqtt.username_pw_set(self.address.user, self.address.password)
+            client.username_pw_set(self.address.user, self.address.password)
         if self.address.tls:
             try:
-                self._mqtt.tls_set(ca_certs=os.environ.get(CA_FILE_VARIABLE))
+                client.tls_set(ca_certs=os.environ.get(CA_FILE_VARIABLE))
             except (OSError, ValueError) as error:
                 what = f"the certificates cannot be read: {error}"
                 raise RunError(what, CA_FILE_VARIABLE, "name a PEM file") from error
+        return client
 
     def _connect(self, wait_s: float) -> None:
         where, mend = str(self.address), _REACH_MEND
@@ -272,6 +318,15 @@ class Client:
         except Exception as error:  # an exception would end paho's thread, silently
             self._inbox.put(error)
         self.on_arrival()
+
+
+def _serve_until(client: Any, is_done: Callable[[], bool], deadline_s: float) -> bool:
+    """Run a paho client in this thread; return False if its connection or the time ends first."""
+    while not is_done():
+        left_s = deadline_s - time.time()
+        if left_s <= 0 or client.loop(min(left_s, POLL_S)):
+            return is_done()
+    return True
 
 
 def _tls_refusal(error: BaseException | None, where: str) -> RunError | None:

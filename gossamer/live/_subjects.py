@@ -10,8 +10,9 @@ from typing import Protocol
 from gossamer import _study, report
 from gossamer._results.logs import log_files
 from gossamer._util.files import write_whole
+from gossamer.errors import RunError
 from gossamer.record import RunReader
-from gossamer.report import BOARDS, GUESSES, REQUESTS, REVIEW, read_boards
+from gossamer.report import BOARDS, GUESSES, REFUSED, REQUESTS, REVIEW, read_boards
 
 
 class Subject(Protocol):
@@ -50,7 +51,11 @@ class LiveRun:
         if found is None or what not in found["offers"] or board >= len(found["boards"]):
             return False
         (folder / REQUESTS).mkdir(exist_ok=True)
-        write_whole(folder / REQUESTS / str(time.time_ns()), f"{board} {what}")
+        path = folder / REQUESTS / str(time.time_ns())
+        if found.get("is_broker_away"):
+            write_whole(path, f"{board} {what} {REFUSED}")
+            raise RunError("the broker is unreachable, so it was dropped")
+        write_whole(path, f"{board} {what}")
         return True
 
 

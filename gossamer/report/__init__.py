@@ -47,7 +47,7 @@ from gossamer.report._ports import port_text
 from gossamer.report._words import accuracy_text, comparison_text, describe, event_words
 
 if TYPE_CHECKING:
-    from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REQUESTS, TRACE_ENDED, read_boards
+    from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REFUSED, REQUESTS, TRACE_ENDED, read_boards
     from gossamer.report._bursts import Burst, BurstPart, read_bursts, write_bursts
     from gossamer.report._clips import PLOT_WIDTH, Clip, ClipGroup, ClipKind, Stretch
     from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 else:  # The report of an experiment's run needs none of these.
     __getattr__ = lazy_names(
         __name__,
-        _boards="BOARDS BOARDS_FORMAT BUTTONS REQUESTS TRACE_ENDED read_boards",
+        _boards="BOARDS BOARDS_FORMAT BUTTONS REFUSED REQUESTS TRACE_ENDED read_boards",
         _bursts="Burst BurstPart read_bursts write_bursts",
         _clips="PLOT_WIDTH Clip ClipGroup ClipKind Stretch",
         _guesses="BLANK GUESSES GUESSES_FORMAT NO_CLASS FleetGuesses Timeline",
@@ -80,6 +80,7 @@ __all__ = [
     "IDEALIZED",
     "NO_CLASS",
     "PLOT_WIDTH",
+    "REFUSED",
     "REQUESTS",
     "REVIEW",
     "REVIEW_FORMAT",

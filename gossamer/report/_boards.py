@@ -14,6 +14,7 @@ from gossamer.report._markup import card
 BOARDS: Final = "boards.json"  # in a run folder; gossamer/fleet/_broker/status.py writes it
 BOARDS_FORMAT: Final = 1
 REQUESTS: Final = "requests"  # a folder beside it: one file per button that was pressed on the live page
+REFUSED: Final = "refused"  # This ends the text of a request that is only to be logged.
 BUTTONS: Final = {"normal": "This is normal, too", "undo": "Undo last lesson", "forget": "Forget"}
 _LISTED: Final = 50
 TRACE_ENDED: Final = "its trace has ended"
@@ -48,7 +49,10 @@ def boards_section(found: Mapping[str, Any], has_buttons: bool) -> str:
         for time, board, text in reversed(found["sensed"])
     )
     sensed = card("Detections", "Newest first.", f'<table class="said">{lines}</table>') if lines else ""
-    return f'<h2>Boards</h2><div class="card scroll">{hint}{more}{table}</div>{sensed}'
+    requests = "".join(
+        f'<p class="note request">{escape(board["request"])}</p>' for board in boards if offers and board.get("request")
+    )
+    return f'<h2>Boards</h2><div class="card scroll">{hint}{more}{table}{requests}</div>{sensed}'
 
 
 def _row(board: Mapping[str, Any], offers: list[str]) -> str:

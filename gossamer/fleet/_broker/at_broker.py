@@ -48,17 +48,16 @@ class FleetBroker:
 
     def watch(self, watcher: Watcher, is_done: Callable[[], bool], say: Callable[[str], None]) -> None:
         """Carry frames until it is done; `say` hears when the broker goes and returns."""
-        away = False
+        statuses = watcher.statuses
         for board, is_gone in self._carry(watcher, is_done):
             if board is not None and is_gone:
                 watcher.doubt(board, self._now_ms())
             elif board is not None:
                 watcher.warn(board, f"{_STRANGER}, and is ignored")
-            for carrier, text in watcher.requests():
-                self._client.publish(f"label/{carrier}", text.encode())
-            if away != (self._client.away_since_s is not None):
-                away = not away
-                say("the broker is unreachable; waiting for it" if away else "the broker is back")
+            if statuses.is_broker_away != (self._client.away_since_s is not None):
+                statuses.is_broker_away = not statuses.is_broker_away
+                say("the broker is unreachable; waiting for it" if statuses.is_broker_away else "the broker is back")
+            watcher.forward_requests(self._client.publish_by)
 
     def fetch(
         self, key: bytes, boards: Collection[int], timeout_s: float, missed: Callable[[str], None] | None = None

@@ -16,7 +16,7 @@ from gossamer._util.files import write_whole
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._protocol.owner import TROUBLES, Here
 from gossamer.fleet._scoring.limits import limit_in_use
-from gossamer.report import BOARDS, BOARDS_FORMAT, REQUESTS, TRACE_ENDED
+from gossamer.report import BOARDS, BOARDS_FORMAT, REFUSED, REQUESTS, TRACE_ENDED
 from gossamer.spec._learners.anomaly import ANOMALY, CHANGED, NORMAL
 from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Lesson
@@ -24,7 +24,6 @@ from gossamer.spec.constants import Lesson
 NORMAL_MS: Final = 60_000  # that the button "This is normal, too" covers
 _WORDS: Final = struct.Struct("<iiIIIIiIIIIIIIiII")
 WRITE_EVERY_S: Final = 0.25
-_STALE_S: Final = 30  # after which a request is about another time
 _SENSED: Final = 20
 
 
@@ -62,6 +61,16 @@ class Status:
         return status
 
 
+@dataclass(frozen=True)
+class Request:
+    """A press of a button on the live page."""
+
+    board: int
+    what: str  # one of `Statuses.offers`
+    pressed_s: float  # Unix time
+    is_refused: bool  # The page has already said that it is dropped.
+
+
 def _lessons_added(before: Status, now: Status) -> int:
     """Return 1 for a new lesson, and -1 for an undone one. A status may skip a TAUGHT that is soon superseded."""
     new = now.outcomes - (before.outcomes if before.outcomes <= now.outcomes else 0)  # fewer after a restart
@@ -84,6 +93,8 @@ class Statuses:
 
     def __init__(self, fleet: Fleet, boards: int, folder: Path, there: Mapping[int, Here]) -> None:
         self.offers: list[str] = []  # the requests that somebody carries to the boards
+        self.is_broker_away = False
+        self.last_request: dict[int, str] = {}  # by board, what became of it
         self.last: dict[int, Status] = {}
         self.lessons: Counter[int] | None = None  # by class
         self.is_tried = False  # then the caller sets `lessons`; otherwise they are counted from the statuses
@@ -106,7 +117,9 @@ class Statuses:
     def write(self, *, at_once: bool = False) -> None:
         """Write the file if it has changed, a few times per second at most. A network that tells nothing has none."""
         fleet = self._fleet
-        if (not at_once and time.monotonic() < self._due_s) or not (self.last or fleet.has_distance):
+        if (not at_once and time.monotonic() < self._due_s) or not (
+            self.last or self.last_request or fleet.has_distance
+        ):
             return
         self._due_s = time.monotonic() + WRITE_EVERY_S
         is_mute = fleet.own.home == "off" and not self.last
@@ -116,6 +129,7 @@ class Statuses:
             "learner": fleet.kind.name.lower(),
             "hint": 'These boards publish their answers only with home = "show" or "teach" under [fleet].' * is_mute,
             "offers": self.offers,
+            "is_broker_away": self.is_broker_away,
             "boards": [self._describe(board) for board in range(self._boards)],
             "sensed": list(self._sensed),
             "is_tried": self.is_tried,
@@ -128,14 +142,14 @@ class Statuses:
             write_whole(self._folder / BOARDS, text)
             self._written = text
 
-    def requests(self) -> Iterator[tuple[int, str]]:
-        """Yield and remove what was asked on the live page: a board, and one of `offers`."""
+    def requests(self) -> Iterator[Request]:
+        """Yield and remove what was asked on the live page."""
         for path in sorted((self._folder / REQUESTS).glob("[0-9]*")):
-            is_fresh = time.time() - path.stat().st_mtime < _STALE_S
-            asked = re.fullmatch(r"([0-9]{1,5}) (\w+)", path.read_text("latin-1"))
+            pressed_s = path.stat().st_mtime
+            asked = re.fullmatch(rf"([0-9]{{1,5}}) (\w+)( {REFUSED})?", path.read_text("latin-1"))
             path.unlink()
-            if is_fresh and asked and int(asked[1]) < self._boards and asked[2] in self.offers:
-                yield int(asked[1]), asked[2]
+            if asked and int(asked[1]) < self._boards and asked[2] in self.offers:
+                yield Request(int(asked[1]), asked[2], pressed_s, is_refused=bool(asked[3]))
 
     def _name(self, label: int) -> str:
         classes = self._fleet.own.shown_classes
@@ -186,5 +200,6 @@ class Statuses:
             "event": self._name(status.event),
             "events": status.events,
             "samples": status.samples,
+            "request": self.last_request.get(board, ""),
             "troubles": [words for trouble, words in TROUBLES.items() if here and trouble & here.trouble],
         }

@@ -15,7 +15,7 @@ from gossamer._util.text import counted
 from gossamer.errors import RunError
 from gossamer.fleet._broker.burst_log import BurstLog, parse_burst_note
 from gossamer.fleet._broker.questions import Counts
-from gossamer.fleet._broker.status import NORMAL_MS, WRITE_EVERY_S, Status, Statuses
+from gossamer.fleet._broker.status import NORMAL_MS, WRITE_EVERY_S, Request, Status, Statuses
 from gossamer.fleet._folder.folder import FleetFolder, is_fleet_folder
 from gossamer.fleet._folder.releases.store import Store
 from gossamer.fleet._image.image import image_crc
@@ -25,7 +25,9 @@ from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._protocol.owner import TROUBLES, Here, Owner
 from gossamer.fleet._replay.run_folder import Rows, open_record
 from gossamer.fleet._twin.boards import Event
+from gossamer.link._mqtt_client import Delivery
 from gossamer.record import Recorder, is_run, recorded_engine
+from gossamer.report import BUTTONS
 from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Ask, Note, Trouble
 from gossamer.spec.messages import Metrics
@@ -35,6 +37,16 @@ _UNIX_MS: Final = 2**32  # the virtual times of `fleet try` are below it, and th
 _DOUBT_MS: Final = 5000  # that a board has to contradict a report that it left
 _ASK_AGAIN_MS: Final = 60_000  # a chapter is written to flash, too
 _FIRST_STATUS: Final = Status()
+# A request must reach its board within 30 s. It can wait on the board's connection for 20 s, which is when the
+# board's keepalive ends a silent one.
+_SEND_WITHIN_S: Final = 8.0
+_OUTCOMES: Final = {
+    Delivery.ACCEPTED: "has reached the broker",
+    Delivery.DROPPED: "is dropped, because the broker is unreachable",
+    Delivery.UNCONFIRMED: "is dropped, unless the broker got it just before it fell silent; check the board",
+}
+
+Sender = Callable[[str, bytes, float], Delivery]  # It has the arguments of `Client.publish_by`.
 
 
 class Watcher:
@@ -128,22 +140,29 @@ class Watcher:
         self.statuses.ended.add(board)
         self._tell(board, "has reached the end of its trace")
 
-    def requests(self) -> Iterator[tuple[int, str]]:
-        """Yield what was asked on the live page: a board that is there, and the text for its topic `label`."""
-        for board, what in self.statuses.requests():
-            others = self.there if self._folder.fleet.can_forget_others else ()  # any of them can forget it
-            carrier = board if board in self.there else min(others, default=None)
-            if carrier is None or (what == "undo" and carrier != board):
-                self._tell(board, "is offline, so the request is dropped")
-            elif what == "undo":
-                self._tell(board, "is told to undo its last lesson")
-                yield board, "undo"
-            elif what == "normal":
-                self._tell(board, "is told to learn its current readings as normal")
-                yield carrier, f"normal {NORMAL_MS}"
-            else:
-                self._tell(board, "will have its samples removed")
-                yield carrier, f"forget {board}"
+    def forward_requests(self, send: Sender) -> None:
+        """Pass on what was asked on the live page, and tell the page and the log what became of it."""
+        for request in self.statuses.requests():
+            outcome = f'request "{BUTTONS[request.what]}" {self._forward(request, send)}'
+            pressed = _time_text(round(1000 * request.pressed_s))
+            self.statuses.last_request[request.board] = f"{pressed}: board {request.board} {outcome}"
+            self._tell(request.board, outcome)
+            self._write(at_once=True)
+
+    def _forward(self, request: Request, send: Sender) -> str:
+        """Send a request unless it is too late for that, and return the outcome in words."""
+        board = request.board
+        if request.is_refused or self.statuses.is_broker_away:
+            return _OUTCOMES[Delivery.DROPPED]
+        if abs(time.time() - request.pressed_s) >= _SEND_WITHIN_S:
+            return f"is dropped, because it could not be sent within {_SEND_WITHIN_S:g} s"
+        online = self.there.keys() - self._doubted_ms.keys()
+        can_others_do_it = request.what == "forget" and self._folder.fleet.can_forget_others
+        if board not in online and not (online and can_others_do_it):
+            return "is dropped, because the board is offline"
+        text = {"undo": "undo", "normal": f"normal {NORMAL_MS}", "forget": f"forget {board}"}[request.what]
+        carrier = board if board in online else min(online)
+        return _OUTCOMES[send(f"label/{carrier}", text.encode(), request.pressed_s + _SEND_WITHIN_S)]
 
     def lose(self, board: int) -> None:
         """Note that a board has left."""

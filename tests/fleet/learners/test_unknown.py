@@ -21,6 +21,7 @@ from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._scoring.events import Outcome
 from gossamer.fleet._scoring.limits import weigh_limits
 from gossamer.fleet._scoring.score import Score
+from gossamer.link._mqtt_client import Delivery
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
 from gossamer.report import body
@@ -209,6 +210,15 @@ def post(address: str) -> int:
             return error.code
 
 
+def forwarded(watcher):
+    """Return what the watcher sends for the waiting requests, however long the test has taken to get here."""
+    sent = []
+    for path in (watcher.recorder.folder / "requests").iterdir():
+        path.touch()
+    watcher.forward_requests(lambda topic, text, _: sent.append((topic, text)) or Delivery.ACCEPTED)
+    return sent
+
+
 @pytest.mark.long
 def test_the_live_page_passes_requests_on_while_a_watcher_offers_them(file: Path, tmp_path: Path) -> None:
     with open_air(file, tmp_path, "fleet.home=teach") as air:
@@ -223,7 +233,7 @@ def test_the_live_page_passes_requests_on_while_a_watcher_offers_them(file: Path
                 asked = [post(f"{server.address}ask/{what}") for what in ("0/forget", "1/normal", "2/forget")]
                 assert asked == [HTTPStatus.ACCEPTED, HTTPStatus.CONFLICT, HTTPStatus.CONFLICT]
                 assert post(f"{server.address[:-2]}/ask/1/forget") == HTTPStatus.NOT_FOUND
-            assert list(watcher.requests()) == [(1, "forget 0")] and not list(watcher.requests())
+            assert forwarded(watcher) == [("label/1", b"forget 0")] and not forwarded(watcher)
             assert "<button" in live.body() and "<button" not in body([read_run(tmp_path / "watch")])
     assert not live.request(0, "forget") and "<button" not in live.body()
 
@@ -245,7 +255,7 @@ def test_an_anomaly_is_shown_in_a_browser_and_taken_as_normal(tmp_path: Path) ->
                 tab.click("button:text('Forget')")
                 with tab.expect_response("**/ask/**"):
                     tab.click("button:text('This is normal, too')")
-            assert list(watcher.requests()) == [(0, "normal 60000")]
+            assert forwarded(watcher) == [("label/0", b"normal 60000")]
 
 
 @pytest.mark.parametrize(
