@@ -17,6 +17,7 @@ TEXT_BYTES_MAX: Final = 1 << 27  # A run's experiment holds its whole graph, so 
 TOML_LEVELS_MAX: Final = 32  # Each list, table and part of a dotted key is one level.
 TOML_DIGITS_MAX: Final = 100  # Any such integer can be printed, and converted to a float.
 
+_HEAD_LETTERS: Final = 1 << 16
 _TOO_DEEP: Final = f"is nested too deeply: the limit is {TOML_LEVELS_MAX} levels of keys, tables and lists"
 _TOO_LONG: Final = f"has a number that is too long: the limit is {TOML_DIGITS_MAX} digits"
 _NOT_UTF8: Final = "is not UTF-8 text"
@@ -79,12 +80,20 @@ def read_toml(path: Path, if_unreadable: str | None = None) -> TomlFile:
 
 def parse_toml(text: str, source: str) -> dict[str, Any]:
     """Parse a text with Unix line ends, which errors call `source`. Raises ExperimentError."""
+    if len(text) > _HEAD_LETTERS:  # So a large file of another kind is refused before all of it is scanned.
+        _parse(text[:_HEAD_LETTERS], source, is_cut=True)
+    return _parse(text, source, is_cut=False)
+
+
+def _parse(text: str, source: str, *, is_cut: bool) -> dict[str, Any]:
     for token in _TOKEN.finditer(text):  # The parser would need quadratic time or memory for these two.
         if token.lastgroup in ("dots", "digits"):
             raise _refusal(_place(source, text, token.start()), _TOO_DEEP if token["dots"] else _TOO_LONG)
     try:
         tables = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
+        if is_cut and error.pos > len(text) // 2:  # The cut may be the cause.
+            return {}
         raise TomlSyntaxError([Problem(f"{source}:{error.lineno}", "", *_explain(error))]) from error
     except RecursionError:
         raise _refusal(source, _TOO_DEEP) from None

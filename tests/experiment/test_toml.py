@@ -148,3 +148,12 @@ def test_many_long_keys_are_refused_before_they_take_memory():
         assert tracemalloc.get_traced_memory()[1] < 1 << 20
     finally:
         tracemalloc.stop()
+
+
+@pytest.mark.parametrize("value", ["[" + "true, " * 12_000 + "]", "'''" + "a\n" * 40_000 + "'''"], ids=["list", "text"])
+def test_a_large_file_is_judged_by_its_start_first_and_then_read_whole(value):
+    assert parse_toml(f"a = {value}\nz = 1", "t")["z"] == 1
+    with pytest.raises(ExperimentError, match="t:1: not TOML"):
+        parse_toml(f"ms,x\na = {value}\nz = {'1' * 200}", "t")
+    with pytest.raises(ExperimentError, match="not TOML"):
+        parse_toml(f"a = {value}\nz =", "t")
