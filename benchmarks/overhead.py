@@ -8,6 +8,7 @@ The versions take turns, each in a process of its own, and the least time counts
 - `frames` compares free-running nodes with lockstep, for 784-100-10 with frames of the default size.
 - `test` compares the cost of a run's only test with that of testing one more round, for LeNet-5 and 10,000 samples.
 - `threads` compares two threads with one in wall time, so it needs an idle machine. All other parts use one thread.
+- `cache` times the checks that cached builds are intact, in warm runs of a rule file. The first turn may compile.
 - `large` runs `gossamer run` once with 10,000 nodes for 10 rounds.
 """
 
@@ -20,6 +21,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
+from unittest.mock import patch
 
 import numpy as np
 from checkouts import THIS, Checkout, side_by_side
@@ -27,14 +29,17 @@ from rivals import gossamer_run
 from workloads import EXPERIMENT, WORKS, Work
 
 import gossamer as gs
+from gossamer._util import cache
 from gossamer.job import Job
 from gossamer.native import FAST, shared_library
 from gossamer.spec.settings import Settings
+from gossamer.toolchain import _install
 
 Times = dict[str, float]
 
 FLOOR_TIMES, FLOOR_TRIES = 1_000_000, 50
 SAMPLES = 20  # of a node in the large run; there are not enough digits
+RULE_FILE = Path(__file__).parents[1] / "examples/start/rules/experiment.toml"
 FREE = ("experiment.pace=free", "radio.kind=none")
 PACES = {  # with the rounds that are timed, from the first on
     "lockstep": (150, ()),
@@ -142,6 +147,23 @@ def pace_ratios(times: Times) -> Times:
     return {f"{name} / lockstep": us / times["lockstep"] for name, us in times.items() if name.startswith("free")}
 
 
+def cache_times() -> Times:
+    """Measure the milliseconds of the checks in a run, by repeating them, and those of one check of the toolchain."""
+    times = {}
+    for place in "sim", "host":
+        with tempfile.TemporaryDirectory() as out, patch.object(cache, "_seal_of", wraps=cache._seal_of) as checks:
+            gs.run(RULE_FILE, place, set={"experiment.rounds": 1}, out=out, show=False)
+        begun_s = time.process_time()
+        for call in checks.call_args_list:
+            cache.reuse(*call.args)
+        times[f"a run on {place}"] = 1e3 * (time.process_time() - begun_s)
+    if _install.is_installed():
+        begun_s = time.process_time()
+        _install._checksums(_install.cache_folder(), is_thorough=False)
+        times["the toolchain"] = 1e3 * (time.process_time() - begun_s)
+    return times
+
+
 @dataclass(frozen=True)
 class Part:
     """One turn of measurements, and the ratios that follow from the least times."""
@@ -156,6 +178,7 @@ PARTS = {
     "frames": Part("CPU microseconds per node-round", frame_times, pace_ratios),
     "test": Part("CPU seconds", tested_run_times, tested_run_ratios),
     "threads": Part("milliseconds per round", thread_times, thread_ratios),
+    "cache": Part("CPU milliseconds", cache_times, lambda times: {}),
 }
 LARGE = "large"
 

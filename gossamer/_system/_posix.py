@@ -167,6 +167,17 @@ def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
         process.send_signal(signal.SIGCONT)
 
 
+def kill_tree(pid: int) -> None:
+    """Kill a child process that has not been waited for, and its descendants as far as the system lists them."""
+    with suppress(OSError):  # It has ended.
+        os.kill(pid, signal.SIGSTOP)  # It must start no more processes.
+        for status in Path("/proc").glob("[0-9]*/stat"):
+            with suppress(OSError, IndexError):
+                if int(status.read_bytes().rpartition(b")")[2].split()[1]) == pid:
+                    kill_tree(int(status.parent.name))
+        os.kill(pid, signal.SIGKILL)
+
+
 @contextmanager
 def removed_if_killed(folder: str, pipe: int) -> Iterator[None]:
     """Have a folder removed if this process is killed, as soon as all writers of a pipe have ended.

@@ -175,6 +175,10 @@ def suspended(process: subprocess.Popen[bytes]) -> Iterator[None]:
     yield
 
 
+def kill_tree(pid: int) -> None:
+    subprocess.run(["taskkill", "/F", "/T", "/PID", str(pid)], capture_output=True)
+
+
 @contextmanager
 def removed_if_killed(folder: str, pipe: int) -> Iterator[None]:
     """Leave it to the next caller. A file marks the folder, and cannot be removed while this process has it open."""

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import io
-from contextlib import suppress
 from typing import Any
 
-from gossamer._util.cache import cache_folder, reuse
-from gossamer._util.files import write_whole
+from gossamer._util.cache import cache_folder, cached
 
 
 def parsed_ffi(cdef: str) -> Any:
@@ -29,16 +27,18 @@ def cached_ffi(cdef: str) -> Any:
 
     digest = hashlib.sha256(f"{_cffi_backend.__version__}\0{cdef}".encode()).hexdigest()
     path = cache_folder() / f"{digest[:24]}-declarations.py"
-    if reuse(path):
-        with suppress(OSError, ValueError, SyntaxError, KeyError):  # A damaged file is replaced.
-            return _loaded(path.read_text("utf-8"))
+    try:
+        return _loaded(cached(path, lambda made: made.write_bytes(_generated(cdef).encode())).read_text("utf-8"))
+    except OSError:  # A container image has a read-only cache.
+        return _loaded(_generated(cdef))
+
+
+def _generated(cdef: str) -> str:
     from cffi.recompiler import make_py_source  # `FFI.emit_python_code` would print a line.
 
     generated = io.StringIO()
     make_py_source(parsed_ffi(cdef), "declarations", generated)
-    with suppress(OSError):  # A container image has a read-only cache.
-        write_whole(path, generated.getvalue())
-    return _loaded(generated.getvalue())
+    return generated.getvalue()
 
 
 def _loaded(code: str) -> Any:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer._util.cache import cache_folder, forget_unused, make_cache_folder, reuse
-from gossamer._util.files import write_whole
+from gossamer._util.cache import cache_folder, cached, forget_unused, make_cache_folder, note_use, reuse
 from gossamer.errors import RunError
 from gossamer.native._compiler import BuildError
 from gossamer.spec.constants import CONFIG_WORDS, DEEP_LAYERS_MAX, IMAGE_HEADER_BYTES, LAYERS_MAX
@@ -54,10 +55,8 @@ def added_sources(text: str | None, room: int) -> tuple[Path, ...]:
 def _room_file(room: int) -> Path:
     """Return a source whose folder gives gs_model.h the header that it looks for, and which checks the room."""
     check = f'#include "gs_model.h"\n_Static_assert(GS_LAYERS_ROOM >= {room}, "the model needs more room");\n'
-    source = generated_file("gs_layers_room.c", check)
-    if not source.with_suffix(".h").exists():
-        write_whole(source.with_suffix(".h"), f"#define GS_LAYERS_ROOM {room}u\n")
-    return source
+    files = {"gs_layers_room.c": check.encode(), "gs_layers_room.h": f"#define GS_LAYERS_ROOM {room}u\n".encode()}
+    return generated_folder("rules", files) / "gs_layers_room.c"
 
 
 def room_defines(image: bytes) -> tuple[str, ...]:
@@ -78,11 +77,17 @@ def rules_file(text: str) -> Path:
 def generated_file(name: str, text: str) -> Path:
     """Return a file with this name and text in the cache. If it is there already, the cache may be read-only."""
     # Each file has a folder of its own, because compiling it puts that folder on the include path.
-    folder = cache_folder() / "rules" / hashlib.sha256(text.encode()).hexdigest()[:24]
-    path = folder / name
-    if not (reuse(folder) and path.exists()):
+    return generated_folder("rules", {name: text.encode()}) / name
+
+
+def generated_folder(kind: str, files: Mapping[str, bytes]) -> Path:
+    """Return a folder with these files, below the cache's folder `kind`. If they are there, it may be read-only."""
+    folder = cache_folder() / kind / hashlib.sha256(b"".join(files.values())).hexdigest()[:24]
+    note_use(folder)
+    if missing := [name for name in files if not reuse(folder / name)]:
         make_cache_folder(BuildError)
-        folder.mkdir(parents=True, exist_ok=True)
-        write_whole(path, text)
+        for name in missing:
+            cached(folder / name, partial(Path.write_bytes, data=files[name]), is_shared=False)
+        forget_unused(folder)
         forget_unused(folder.parent)
-    return path
+    return folder

@@ -12,8 +12,6 @@ import os
 import re
 import subprocess
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import nullcontext
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -21,9 +19,10 @@ from types import MappingProxyType
 from typing import Final
 
 from gossamer._system import quoted
-from gossamer._util.cache import building, forget_unused, reuse
-from gossamer._util.files import whole_file
+from gossamer._util.cache import cached, forget_unused, reuse
+from gossamer._util.interrupts import in_threads, result_of, run_tool
 from gossamer._util.progress import with_progress
+from gossamer._util.scratch import sweep
 from gossamer.native import FIRMWARE, Inputs, shared_object
 from gossamer.native._build import without_unused_options
 from gossamer.native._flags import NODE_FOLDERS
@@ -108,11 +107,13 @@ def build_image(
     inputs = Inputs(flags, [*folders, _TOOLCHAIN])
     digests = _digests(toolchain, sources, inputs)
     needed = {path: without_unused_options(path, tuple(flags), inputs) for path in sources}
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        builds = [
-            pool.submit(_object, toolchain, target, path, folders, digests[path], needed[path]) for path in sources
-        ]
-        objects = [build.result() for build in with_progress(builds, "compiled", "files for the chip")]
+
+    def compile_one(path: Path) -> Path:
+        return _object(toolchain, target, path, folders, digests[path], needed[path])
+
+    with in_threads(compile_one, sources, os.cpu_count()) as builds:
+        objects = [result_of(build) for build in with_progress(builds, "compiled", "files for the chip")]
+    sweep(cache_folder().parent / "objects")
     output.parent.mkdir(parents=True, exist_ok=True)
     defined = [f"--defsym={name}={value}" for name, value in symbols.items()]
     command = [toolchain.linker, *_LINK_FLAGS, *defined, "-T", str(script), *map(str, objects), "-o", str(output)]
@@ -144,8 +145,11 @@ def build_cached(
     kept = cache_folder().parent / "images" / f"{key.hexdigest()[:24]}-{name}"
     if reuse(kept):
         return _image(toolchain, kept)
-    with whole_file(kept) as partial:
-        build_image(toolchain, sources, script, partial, target=target, include=include, flags=flags, symbols=symbols)
+
+    def link(output: Path) -> None:
+        build_image(toolchain, sources, script, output, target=target, include=include, flags=flags, symbols=symbols)
+
+    cached(kept, link, is_shared=False)
     forget_unused(kept.parent)
     forget_unused(kept.parent.with_name("objects"))
     return _image(toolchain, kept)
@@ -157,25 +161,21 @@ def _object(
     words = [*FLAGS, *flags]
     key = hashlib.sha256("\0".join([target, *words, digest]).encode())
     kept = cache_folder().parent / "objects" / f"{key.hexdigest()[:24]}-{source.stem}.o"
-    if reuse(kept):
-        return kept
-    kept.parent.mkdir(parents=True, exist_ok=True)
+    words += [f"-I{folder}" for folder in folders]
     # Different programs share the firmware's objects, and parallel workers may be building two of them.
-    with building(kept) if source.is_relative_to(FIRMWARE) else nullcontext():
-        if not reuse(kept):
-            with whole_file(kept) as partial:
-                _compile(toolchain, target, source, [*words, *(f"-I{folder}" for folder in folders)], partial)
-    return kept
+    is_shared = source.is_relative_to(FIRMWARE)
+    return cached(kept, lambda output: _compile(toolchain, target, source, words, output), is_shared=is_shared)
 
 
 def _compile(toolchain: Toolchain, target: Target, source: Path, words: Sequence[str], output: Path) -> None:
+    """Compile into a scratch folder, which also takes the temporary files."""
     if toolchain.knows_chip:
-        _run([toolchain.tool("gcc"), *words, "-c", str(source), "-o", str(output)], source.name)
+        command = [toolchain.tool("gcc"), *words, "-c", str(source), "-o", str(output)]
+        _run(command, source.name, {"TMPDIR": str(output.parent)})
         return
     assembly = output.with_suffix(".s")
     _to_assembly(toolchain, target, source, words, assembly)
     _run([toolchain.tool("as"), "--auto-litpools", f"-I{_TOOLCHAIN}", str(assembly), "-o", str(output)], source.name)
-    assembly.unlink()
 
 
 def _to_assembly(toolchain: Toolchain, target: Target, source: Path, words: Sequence[str], output: Path) -> None:
@@ -229,9 +229,7 @@ def _digests(toolchain: Toolchain, sources: Sequence[Path], inputs: Inputs) -> d
 
 def _run(command: Sequence[str], where: str, environment: Mapping[str, str] | None = None) -> str:
     try:
-        done = subprocess.run(
-            command, capture_output=True, errors="replace", timeout=_TIMEOUT_S, env=os.environ | dict(environment or {})
-        )
+        done = run_tool(command, _TIMEOUT_S, env=os.environ | dict(environment or {}))
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ToolchainError(f"{Path(command[0]).name} does not run: {error}", where) from error
     if done.returncode:

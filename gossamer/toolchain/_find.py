@@ -18,7 +18,7 @@ from gossamer.toolchain._error import ToolchainError
 from gossamer.toolchain._install import INSTALL_IDF, PACKAGES, cache_folder, is_installed
 
 _TIMEOUT_S: Final = 30
-_OUTDATED: Final = "incomplete, or of an older version"
+_OUTDATED: Final = "incomplete, damaged, or of an older version"
 _OLDEST_GCC: Final = 13  # reads a description of the processor at run time
 _OLDEST_RENODE: Final = (1, 16)  # compiles the C# of our machines
 _OLDEST_ESP_EMU: Final = 1  # some before know no ESP32-S3, others do not let its flash be read

@@ -6,11 +6,12 @@ import hashlib
 import os
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Literal
 
-from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
+from gossamer._util.cache import building, forget_unused, make_cache_folder, note_use, reuse, seal
 from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import FREE_RAM_BYTES, MIB, NodeBuffers, NodeLink, Profile, node_room_bytes
@@ -18,7 +19,7 @@ from gossamer.experiment._placement import Partitions, Placement
 from gossamer.experiment._rules_memory import temporaries_hint
 from gossamer.hil._idf.contents import Board
 from gossamer.hil._idf.idf import Idf
-from gossamer.hil._idf.program import Program, read_program, run_build
+from gossamer.hil._idf.program import Program, clean_build, read_program, run_build
 from gossamer.hil._modules import check_module
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, rules_text
@@ -94,12 +95,33 @@ def build_cached(
     digest = hashlib.sha256(os.fsencode(f"{idf}\n{FIRMWARE}\n") + files["sdkconfig.defaults"]).hexdigest()
     project = make_cache_folder(RunError) / "esp-idf-nodes" / f"{prefix}{digest}"[:24]
     project.mkdir(parents=True, exist_ok=True)
-    reuse(project)
+    note_use(project)
     forget_unused(project.parent)
     with building(project):
         write_changed(project, files)
-        run_build(idf, project, project, "build", ["-B", "build"], on_step)
-        return read_program(project / "build", uses_psram=uses_psram)
+        build = project / "build"
+        # Ninja goes by the times of files, so it would keep one that was cut.
+        if build.is_dir() and not all(map(reuse, _sealed_parts(build))):
+            clean_build(build)
+            (project / "sdkconfig").unlink(missing_ok=True)  # ESP-IDF makes it from the defaults.
+        try:
+            run_build(idf, project, project, "build", ["-B", "build"], on_step)
+        except KeyboardInterrupt:  # Ninja removes unfinished files, so the next build can continue.
+            with suppress(OSError):
+                _seal_build(build)
+            raise
+        _seal_build(build)
+        return read_program(build, uses_psram=uses_psram)
+
+
+def _sealed_parts(build: Path) -> list[Path]:
+    """List the folder, and the files for the flash, of which every byte is checked."""
+    return [build, *build.glob("*.bin"), *build.glob("*/*.bin")]
+
+
+def _seal_build(build: Path) -> None:
+    for path in _sealed_parts(build):
+        seal(path)
 
 
 def variant_for(

@@ -45,11 +45,11 @@ def run_build(
     except StaleBuildError:
         if any((project / folder / name).exists() for name in _SIGNS_OF_SOURCES):
             raise
-        _clean(project / folder)
+        clean_build(project / folder)
         idf.run(project, out, [*options, "build"], on_step)
 
 
-def _clean(folder: Path) -> None:
+def clean_build(folder: Path) -> None:
     """Empty a build folder as `idf.py fullclean` does, but keep a module's configuration, which lies in it."""
     for path in folder.iterdir():
         if path.is_dir() and not path.is_symlink():

@@ -13,8 +13,7 @@ from typing import Final
 
 import pytest
 
-from gossamer._util.cache import building, make_cache_folder, reuse
-from gossamer._util.files import whole_file
+from gossamer._util.cache import cached, make_cache_folder
 from gossamer.native import BuildError
 from gossamer.native._inputs import Inputs
 from tests.hil.idf.project import HEADERS, STUBS
@@ -123,11 +122,7 @@ def _compile(source: Path, flags: Sequence[str], includes: Sequence[str], inputs
     folder = make_cache_folder(BuildError) / "objects"
     folder.mkdir(exist_ok=True)
     target = folder / f"{_digest([*words, _compiler_version(), inputs.digest(source)])}.o"
-    with building(target):
-        if not reuse(target):
-            with whole_file(target) as partial:
-                run(*words, *includes, "-c", source, "-o", partial)
-    return target
+    return cached(target, lambda output: run(*words, *includes, "-c", source, "-o", output))
 
 
 def _linking(sources: Iterable[Path]) -> list[str]:

@@ -39,7 +39,7 @@ _PARTS: Final = ("gossamer", FIRMWARE.name)
 _LEFT_OUT: Final = "gossamer/studies"
 _NOT_CODE: Final = (f"{_LEFT_OUT}/", "gossamer/examples/")  # Examples write files beside themselves.
 _INSTALLER_MODULES: Final = (
-    *("_system/__init__", "_system/_posix", "_util/cache", "errors"),
+    *("_system/__init__", "_system/_posix", "_util/cache", "_util/interrupts", "_util/scratch", "errors"),
     *("toolchain/_debian", "toolchain/_error", "toolchain/_install"),
 )
 

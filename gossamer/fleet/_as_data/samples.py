@@ -12,15 +12,13 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
-from zipfile import BadZipFile
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer import __version__
 from gossamer._system import system
-from gossamer._util.cache import building, forget_unused, make_cache_folder, reuse
-from gossamer._util.files import whole_file
+from gossamer._util.cache import building, cached, forget_unused, make_cache_folder, reuse
 from gossamer.errors import RunError
 from gossamer.fleet._as_data.tables import read_fleet, with_weights_named
 from gossamer.fleet._config.fleet import Fleet
@@ -80,11 +78,12 @@ def board_samples(fleet: Fleet, sha256: str, with_weights: bool) -> BoardSamples
     path = folder / f"{hashlib.sha256(key.encode()).hexdigest()}.npz"
     with building(path):
         if reuse(path):
-            with suppress(OSError, EOFError, ValueError, TypeError, BadZipFile), path.open("rb") as file:
+            with suppress(OSError, TypeError), path.open("rb") as file:
                 return BoardSamples(**np.load(file))
         samples = _collect(fleet, with_weights)
-        with suppress(OSError), whole_file(path) as partial, partial.open("wb") as out:
-            np.savez(out, **samples._asdict())
+        with suppress(OSError):
+            path.unlink(missing_ok=True)  # It may have other fields.
+            cached(path, lambda made: np.savez(made, **samples._asdict()), is_shared=False)
     forget_unused(folder)
     return samples
 

@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from gossamer._util.cache import make_cache_folder, reuse
-from gossamer._util.files import whole_file
+from gossamer._util.cache import cached, make_cache_folder
 from gossamer.errors import RunError
 from gossamer.fleet._image.regression import plain_weights
 from gossamer.fleet._image.trained_on import COUNT_MAX
@@ -35,14 +34,10 @@ def cached_start(fleet: Fleet) -> Path:
     weights = plain_weights(given) if given.target else given.weights
     digest = hashlib.sha256(weights.tobytes()).hexdigest()[:_HASH_DIGITS]
     path = make_cache_folder(RunError) / "samples" / f"{digest}.npy"
-    if not reuse(path):
-        try:
-            path.parent.mkdir(exist_ok=True)
-            with whole_file(path) as partial, partial.open("wb") as out:
-                np.save(out, weights)
-        except OSError as error:
-            raise RunError(f"cannot be written: {error.strerror}", str(path), "make room in the cache") from error
-    return path
+    try:
+        return cached(path, lambda made: np.save(made, weights))
+    except OSError as error:
+        raise RunError(f"cannot be written: {error.strerror}", str(path), "make room in the cache") from error
 
 
 def eased_effort(fleet: Fleet, full: Effort, present: Sequence[float]) -> Effort:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cache
@@ -11,15 +10,14 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._util.cache import cache_folder, forget_unused, make_cache_folder, reuse
-from gossamer._util.files import write_together
 from gossamer.codegen._weights_file import file_name, fingerprint_of
 from gossamer.codegen.emit import emit, weights_file
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.ir import DType
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target
-from gossamer.native import FAST, FIRMWARE, BuildError, shared_library
+from gossamer.native import FAST, FIRMWARE, shared_library
+from gossamer.native._rules import generated_folder
 from gossamer.spec._fronts import I8, Backbone
 
 DEFINITION: Final = "backbone.c"  # defines gs_backbone; ESP-IDF's component finds the other files beside it
@@ -118,12 +116,7 @@ def backbone_sources(backbone: Backbone, *, for_chip: bool = False) -> tuple[Pat
     Raises ModelError, BuildError.
     """
     exported = export_backbone(backbone, for_chip=for_chip)
-    folder = cache_folder() / "backbones" / hashlib.sha256(b"".join(exported.files.values())).hexdigest()[:24]
-    if not (reuse(folder) and all((folder / name).exists() for name in exported.files)):
-        make_cache_folder(BuildError)
-        folder.mkdir(parents=True, exist_ok=True)
-        write_together(folder, exported.files)
-        forget_unused(folder.parent)
+    folder = generated_folder("backbones", exported.files)
     return (*exported.kernels, *(folder / name for name in exported.files if not name.endswith(".h")))
 
 

@@ -6,7 +6,6 @@ import hashlib
 import json
 import re
 import subprocess
-import tempfile
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
@@ -14,8 +13,9 @@ from pathlib import Path
 from typing import Final
 
 from gossamer import __version__
-from gossamer._util.cache import make_cache_folder, reuse
-from gossamer._util.files import whole_file
+from gossamer._util.cache import cached, make_cache_folder, reuse
+from gossamer._util.interrupts import run_tool
+from gossamer._util.scratch import scratch_folder
 from gossamer.fleet._firmware.application.declarations import in_use, static_variables
 from gossamer.fleet._firmware.application.pins import constant_pins
 from gossamer.fleet._firmware.application.program import (
@@ -66,8 +66,7 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
         return None
     if not program.functions:  # The compiler has ignored -fstack-usage.
         return None
-    with whole_file(kept) as partial:
-        partial.write_text(json.dumps(astuple(program)), "utf-8", newline="\n")
+    cached(kept, lambda made: made.write_bytes(json.dumps(astuple(program)).encode()))
     return program
 
 
@@ -119,12 +118,12 @@ def _on_chip(declared: Sequence[Variable], assembly: str, file: str) -> list[Var
 
 def _compile(compiler: Compiler, flags: Sequence[str], source: Path) -> dict[str, str]:
     """Return the files that a compiler writes, by their suffixes."""
-    with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
+    with scratch_folder(make_cache_folder(BuildError)) as folder:
         command = [*compiler.command, *flags, str(source.absolute())]
         if not compiler.is_gcc():  # Zig would leave that file in its cache.
-            command += ["-Xclang", "-stack-usage-file", "-Xclang", str(Path(folder, "app.su"))]
-        subprocess.run(command, cwd=folder, capture_output=True, timeout=_TIMEOUT_S, check=True)
-        return {path.suffix: path.read_text("utf-8", "replace") for path in Path(folder).glob("app.*")}
+            command += ["-Xclang", "-stack-usage-file", "-Xclang", str(folder / "app.su")]
+        run_tool(command, _TIMEOUT_S, cwd=folder).check_returncode()
+        return {path.suffix: path.read_text("utf-8", "replace") for path in folder.glob("app.*")}
 
 
 def _functions(usage: str, assembly: str, file: str) -> Iterator[Function]:
