@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -16,6 +16,7 @@ import tflite
 
 from gossamer._util.files import whole_file
 from gossamer._util.outputs import check_outputs
+from gossamer._util.whole_folder import recover, whole_folder
 from gossamer.codegen._formats._schema import IDENTIFIER
 from gossamer.codegen._formats._vectors import DAMAGE
 from gossamer.codegen._formats.write import MARK
@@ -33,18 +34,20 @@ _PLAN: Final = re.compile(rb"<!doctype html>.{0,80}<title>(Memory|Flash) of \w+ 
 
 def write_generated(folder: Path, files: Mapping[str, bytes]) -> list[Path]:
     """Write files into a folder and return their paths. Raises GossamerError as `refuse_foreign`, and writes none."""
-    refuse_foreign({folder / name: data for name, data in files.items()})
-    write_all(folder, files)
-    _remove_stale_assembly(folder, files)
-    return [folder / name for name in files]
+    paths = {folder / name: data for name, data in files.items()}
+    recover(folder)
+    with whole_folder(folder, lambda: refuse_foreign(paths), obsolete=list(_stale_assembly(folder, files))) as draft:
+        for name, data in files.items():
+            (draft / name).write_bytes(data)
+    return list(paths)
 
 
-def _remove_stale_assembly(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Remove the assembly of an earlier export under the same name, which a build of the whole folder would take."""
+def _stale_assembly(folder: Path, files: Mapping[str, bytes]) -> Iterator[str]:
+    """Name the assembly of an earlier export under the same name, which a build of the whole folder would take."""
     for name in files:
         path = folder / f"{name.removesuffix('.c')}_vector.S"
         if name.endswith(".c") and path.name not in files and path.is_file() and _BANNER.match(path.read_bytes()):
-            path.unlink()
+            yield path.name
 
 
 def write_all(folder: Path, files: Mapping[str, bytes]) -> None:

@@ -6,13 +6,15 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer._util.files import bundled
+from gossamer._util.whole_folder import entries, whole_folder
 from gossamer.errors import RunError, describe_ending
 from gossamer.fleet._new.boards import choose_boards, write_boards
 from gossamer.fleet._new.tables import BoardTables, example_tables, write_tables
@@ -112,6 +114,15 @@ def begin(
 
     `tables` replace the example of a starter that takes tables. Without `with_data`, it gets neither.
     """
+    with drafting(folder, kind, boards, tables, with_data=with_data):
+        return next_commands(folder, kind)
+
+
+@contextmanager
+def drafting(
+    folder: Path, kind: str, boards: Sequence[str] = (), tables: BoardTables | None = None, *, with_data: bool = True
+) -> Iterator[Path]:
+    """Do as `begin`, but yield the project's file in a draft, which becomes `folder` only when the block has ended."""
     start = STARTS.get(kind)
     if start is None:
         raise RunError(f"there is no starter {kind!r}", "--from", f"choose one of: {', '.join(STARTS)}")
@@ -120,8 +131,31 @@ def begin(
     name = folder.resolve().name
     if not _NAME.fullmatch(name):
         raise RunError("is not a valid experiment name", name, "use up to 64 letters, digits, '.', '_' and '-'")
-    if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
-        raise RunError("already exists", str(folder), "delete it, or choose another name")
+
+    def check_empty() -> None:
+        if folder.exists() and (not folder.is_dir() or entries(folder)):
+            raise RunError("already exists", str(folder), "delete it, or choose another name")
+
+    with whole_folder(folder, check_empty, last=start.file) as draft:
+        _copy_starter(draft, kind)
+        file = draft / start.file
+        if kinds:
+            write_boards(file, kind, kinds)
+        if start.takes_tables:
+            if with_data:
+                write_tables(file, tables or example_tables())
+            write_ci(draft, start.file, start.thresholds, has_chip_job=False)
+        else:
+            write_ci(draft, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
+        for program in filter(None, (start.prepares, start.makes)):
+            if status := subprocess.run([sys.executable, draft / program], stdout=subprocess.DEVNULL).returncode:
+                raise RunError(describe_ending(status), str(draft / program), "fix the cause, and repeat the command")
+        yield file
+
+
+def _copy_starter(folder: Path, kind: str) -> None:
+    """Copy a starter's files, and name its experiment after the folder."""
+    start, name = STARTS[kind], folder.name
     for source in filter(None, (start.example, f"start/{kind}")):
         shutil.copytree(_EXAMPLES / source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
     if start.board is not None:
@@ -129,17 +163,12 @@ def begin(
     file = folder / start.file
     text = file.read_text("utf-8")
     file.write_text(text.replace(f'name = "{start.example or kind}"', f'name = "{name}"', 1), "utf-8", newline="\n")
-    if kinds:
-        write_boards(file, kind, kinds)
-    if start.takes_tables:
-        if with_data:
-            write_tables(file, tables or example_tables())
-        write_ci(folder, start.file, start.thresholds, has_chip_job=False)
-    else:
-        write_ci(folder, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
-    for program in filter(None, (start.prepares, start.makes)):
-        if status := subprocess.run([sys.executable, folder / program], stdout=subprocess.DEVNULL).returncode:
-            raise RunError(describe_ending(status), str(folder / program), "fix the cause, and run it again")
+
+
+def next_commands(folder: Path, kind: str) -> tuple[str, ...]:
+    """Return what to run in a new project."""
+    start, name = STARTS[kind], folder.resolve().name
+    file = folder / start.file
     words = {"file": str(file), "run": f"runs/{name}", "folder": str(folder)}
     typed = {key: quoted(word) for key, word in words.items()}
     return tuple(command.format(**typed) for command in start.commands)

@@ -32,7 +32,7 @@ from functools import cache
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Any, Self
+from typing import IO, Any, Final, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -43,7 +43,7 @@ from gossamer._results.classes import ClassScores
 from gossamer._results.corrections import REVISION
 from gossamer._results.drafts import RoundWeights
 from gossamer._results.longer import is_longer
-from gossamer._results.own_files import REPORT, has_record, is_free
+from gossamer._results.own_files import COPIES, REPORT, has_record, is_free, rule_copies
 from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
@@ -72,6 +72,7 @@ from gossamer._system import system
 from gossamer._util.files import whole_file, write_whole
 from gossamer._util.rows import json_lines
 from gossamer._util.settings import read_text
+from gossamer._util.whole_folder import recover, whole_folder
 from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
 from gossamer.experiment._kept_files import ORIGIN, with_kept_files
@@ -95,6 +96,8 @@ __all__ = [
     "recorded_engine",
     "reserved",
 ]
+
+_NO_ROOM: Final = (errno.ENOSPC, errno.EDQUOT)
 
 
 class Recorder:
@@ -122,7 +125,7 @@ class Recorder:
 
         If it `is_reserved`, the caller holds its lock. Raises: RunError if the folder holds anything else.
         """
-        _reserve(folder)
+        check_free(folder)
         info: dict[str, Any] = {
             "format": FORMAT,
             "name": experiment.experiment.name,
@@ -141,19 +144,22 @@ class Recorder:
         if "bits" in experiment.policy.model_fields_set:  # The recorded experiment states every option.
             info["states_bits"] = True
         resolved = experiment.resolved()
-        with _locking(folder, is_reserved) as lock:
-            check_free(folder)  # Another run may have come first.
-            if place == FLEET:
-                kept = resolved.kept_in(folder)
-            else:
-                with _writing(folder / GIVEN):
-                    kept, is_whole = with_kept_files(resolved, folder)
-                if not is_whole:
-                    info[ORIGIN] = folder.resolve().as_posix()
-            _write_whole(folder / EXPERIMENT, kept.dumps())
-            recorder = cls(folder, resolved, info, 0, lock)
-            recorder._save_info()
-        return recorder
+        with ExitStack() as lock:
+            with _starting(folder, lock, is_reserved) as draft:
+                if place == FLEET:
+                    kept = resolved.kept_in(draft)
+                else:
+                    kept, is_whole = with_kept_files(resolved, folder, draft)
+                    if not is_whole:
+                        info[ORIGIN] = folder.resolve().as_posix()
+                if copies := {*os.listdir(draft), *rule_copies(folder)} - {GIVEN}:
+                    info[COPIES] = sorted(copies)
+                _write_whole(draft / EXPERIMENT, kept.dumps())
+                _write_whole(draft / RUN, json.dumps(info, indent=2) + "\n")
+                (draft / METRICS).touch()
+            if read_info(folder) != info:  # Another run came between the renaming and the locking.
+                raise _busy(folder)
+            return cls(folder, resolved, info, 0, lock.pop_all())
 
     @classmethod
     def resume(cls, folder: Path, experiment: Experiment, place: str, engine: str, is_reserved: bool = False) -> Self:
@@ -382,6 +388,11 @@ class Recorder:
 
 def check_free(folder: Path) -> None:
     """Raise RunError where no record can begin: the folder holds a run that has rounds, or something else."""
+    recover(folder)
+    _check_free(folder)
+
+
+def _check_free(folder: Path) -> None:
     if is_free(folder):
         return
     if has_record(folder):
@@ -396,9 +407,12 @@ def reserved(folder: Path) -> Iterator[None]:
 
     A folder that has a run is left as it is. Raises RunError as `check_free`, or if another run has the folder.
     """
-    if not is_run(folder):
-        _reserve(folder)
-    with _locking(folder) as lock, lock:
+    with ExitStack() as lock:
+        if is_run(folder):
+            lock.enter_context(_lock(folder))
+        else:
+            with _starting(folder, lock, is_locked=False):
+                pass
         try:
             yield
         finally:
@@ -411,14 +425,28 @@ def reserved(folder: Path) -> Iterator[None]:
                         folder.rmdir()
 
 
-def _reserve(folder: Path) -> None:
-    """Make the entries by which a later start knows that the files beside them are not the user's."""
-    check_free(folder)
+@contextmanager
+def _starting(folder: Path, lock: ExitStack, is_locked: bool) -> Iterator[Path]:
+    """Yield a draft for a run's first files, then move them into a free folder, whose lock goes into `lock`."""
+
+    def check() -> None:
+        nonlocal is_locked
+        _check_free(folder)
+        if not is_locked and (folder / LOCK).exists():  # A run without rounds may still be alive.
+            lock.enter_context(_lock(folder))
+            is_locked = True
+
     try:
-        (folder / STATE).mkdir(parents=True, exist_ok=True)
-        (folder / LOCK).touch()
+        with whole_folder(folder, check, last=RUN) as draft:
+            yield draft
+            (draft / STATE).mkdir()
+            if not is_locked:
+                (draft / LOCK).touch()
     except OSError as error:
-        raise RunError(f"cannot be written: {error.strerror}", str(folder), "choose another --out") from error
+        mend = "make room, and repeat the command" if error.errno in _NO_ROOM else "choose another --out"
+        raise RecordWriteError(f"cannot be written: {error.strerror or error}", str(folder), mend) from error
+    if not is_locked:
+        lock.enter_context(_lock(folder))
 
 
 def keep_weights(folder: Path, weights: NDArray[np.float32]) -> None:
@@ -427,17 +455,25 @@ def keep_weights(folder: Path, weights: NDArray[np.float32]) -> None:
         np.save(file, weights, allow_pickle=False)
 
 
-@contextmanager
-def _locking(folder: Path, is_held: bool = False) -> Iterator[ExitStack]:
-    """Keep other processes from writing to the folder until the result is closed; closes it on errors only."""
+def _lock(folder: Path) -> ExitStack:
+    """Keep other processes from writing to the folder until the result is closed."""
     lock = ExitStack()
     with _writing(folder / LOCK):
         try:
-            if not is_held:
-                lock.enter_context(system.locked(folder / LOCK, wait=False))
+            lock.enter_context(system.locked(folder / LOCK, wait=False))
         except BlockingIOError as error:
-            mend = "wait for it, or choose another"
-            raise RunError("another process is writing this run", str(folder), mend) from error
+            raise _busy(folder) from error
+    return lock
+
+
+def _busy(folder: Path) -> RunError:
+    return RunError("another process is writing this run", str(folder), "wait for it, or choose another")
+
+
+@contextmanager
+def _locking(folder: Path, is_held: bool) -> Iterator[ExitStack]:
+    """Yield the folder's lock, unless it `is_held`, and release it on errors only."""
+    lock = ExitStack() if is_held else _lock(folder)
     try:
         yield lock
     except BaseException:
@@ -456,7 +492,7 @@ def _writing(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        room = error.errno in (errno.ENOSPC, errno.EDQUOT)
+        room = error.errno in _NO_ROOM
         mend = "make room" if room else f"{close_it(error)}make it writable, or continue in a copy of the folder"
         mend = f"completed rounds are saved: {mend} and continue with --resume"
         if error.errno == errno.ENOENT:

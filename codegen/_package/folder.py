@@ -10,12 +10,12 @@ import json
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Final
 
 from gossamer._system import system
-from gossamer._util.files import write_together
 from gossamer._util.formats import check_format
+from gossamer._util.whole_folder import is_inside, recover, whole_folder
 from gossamer.errors import GossamerError
 
 MANIFEST: Final = ".gossamer-package.json"
@@ -25,6 +25,11 @@ _LISTED_MOST: Final = 3
 
 def written_before(folder: Path, title: str) -> dict[str, str]:
     """Return the hashes of this package's earlier export. Raises GossamerError if the folder holds other files."""
+    recover(folder)
+    return _listed(folder, title)
+
+
+def _listed(folder: Path, title: str) -> dict[str, str]:
     path = folder / MANIFEST
     if not path.is_file():
         if folder.exists() and not folder.is_dir():
@@ -42,7 +47,7 @@ def written_before(folder: Path, title: str) -> dict[str, str]:
         raise GossamerError("is damaged, so nothing was written", str(path), "choose another --out") from None
     if found != title:
         raise GossamerError(f"holds the {found}, so nothing was written", str(folder), "choose another --out")
-    return {name: digest for name, digest in hashes.items() if _is_inside(name)}
+    return {name: digest for name, digest in hashes.items() if is_inside(name)}
 
 
 def namesakes(folder: Path, name: str) -> list[Path]:
@@ -56,12 +61,42 @@ def namesakes(folder: Path, name: str) -> list[Path]:
     return found
 
 
-def write_package(folder: Path, title: str, files: Mapping[str, bytes], note: Callable[[str], None]) -> list[Path]:
+def write_package(
+    folder: Path,
+    title: str,
+    files: Mapping[str, bytes],
+    note: Callable[[str], None],
+    add: Callable[[Path], None] = lambda draft: None,
+) -> list[Path]:
     """Write or renew a package, and return its files. Raises GossamerError, and then writes nothing.
 
     A changed example or description is kept. Changed sources stop the export, since they would not fit the others.
+    `add` writes files that the manifest must not list into the package's draft.
     """
-    before = written_before(folder, title)
+    recover(folder)
+    before, changed = _compared(folder, title, files)
+    new = {name: data for name, data in files.items() if name not in changed}
+    hashes = {name: _hash(data) for name, data in new.items()} | {name: before[name] for name in changed}
+    manifest = {"format": _FORMAT, "package": title, "files": dict(sorted(hashes.items()))}
+
+    def check() -> None:
+        before_now, changed_now = _compared(folder, title, files)
+        if changed_now != changed or before_now.keys() - files.keys() - before.keys():
+            raise GossamerError("was changed meanwhile, so nothing was written", str(folder), "repeat the command")
+
+    with whole_folder(folder, check, obsolete=before.keys() - hashes.keys()) as draft:
+        for name, data in (new | {MANIFEST: f"{json.dumps(manifest, indent=1)}\n".encode()}).items():
+            (draft / name).parent.mkdir(parents=True, exist_ok=True)
+            (draft / name).write_bytes(data)
+        add(draft)
+    for name in changed:
+        note(f"{folder / name} was changed, so it is kept; delete it to get a new one")
+    return [folder / name for name in new]
+
+
+def _compared(folder: Path, title: str, files: Mapping[str, bytes]) -> tuple[dict[str, str], list[str]]:
+    """Return the hashes of the earlier export, and the files that the user has changed. Raises GossamerError."""
+    before = _listed(folder, title)
     for name in files:
         system.refuse_name(folder / name)
     changed = [
@@ -73,22 +108,7 @@ def write_package(folder: Path, title: str, files: Mapping[str, bytes], note: Ca
         what = "this is not what gossamer wrote there, so nothing was written"
         where = ", ".join(str(folder / name) for name in blocking)
         raise GossamerError(what, where, "move it away, or choose another --out")
-    new = {name: data for name, data in files.items() if name not in changed}
-    hashes = {name: _hash(data) for name, data in new.items()} | {name: before[name] for name in changed}
-    manifest = {"format": _FORMAT, "package": title, "files": dict(sorted(hashes.items()))}
-    for parent in {(folder / name).parent for name in new}:
-        parent.mkdir(parents=True, exist_ok=True)
-    write_together(folder, new | {MANIFEST: f"{json.dumps(manifest, indent=1)}\n".encode()})
-    for name in before.keys() - hashes.keys():
-        (folder / name).unlink(missing_ok=True)
-    for name in changed:
-        note(f"{folder / name} was changed, so it is kept; delete it to get a new one")
-    return [folder / name for name in new]
-
-
-def _is_inside(name: str) -> bool:
-    path = PurePosixPath(name)
-    return not path.is_absolute() and ".." not in path.parts and not {":", "\\"} & set(name)
+    return before, changed
 
 
 def _is_as_written(path: Path, digest: str | None, new: bytes | None) -> bool:

@@ -20,9 +20,11 @@ from gossamer._results.recorded import (
     read_recorded_experiment,
 )
 from gossamer._util.files import partial_files
+from gossamer._util.whole_folder import entries
 from gossamer.errors import GossamerError
 
 REPORT: Final = "report.html"
+COPIES: Final = "copies"  # This key of run.json names the copies of rule files, and of the modules that they import.
 _AT_THE_START: Final = frozenset({EXPERIMENT, RUN, METRICS, LOCK, STATE, GIVEN})
 _BEFORE_THE_FIRST_ROUND: Final = _AT_THE_START | {EVENTS, WORKLOAD, MODEL, ROUND_WEIGHTS, "nodes"}
 
@@ -45,18 +47,19 @@ def is_free(folder: Path) -> bool:
         own = {*_BEFORE_THE_FIRST_ROUND, *rule_copies(folder)}
     elif _is_reserved(folder):
         own = set(_AT_THE_START - {RUN})
-    elif _is_empty_folder(folder / STATE):  # The start was killed before it made its lock.
-        own = {STATE}
     own |= {path.name for path, name in partial_files(folder).items() if own and name in own | {RUN}}
     metrics = folder / METRICS
-    is_all_own = all(path.name in own and not path.is_symlink() for path in folder.iterdir())
+    is_all_own = all(path.name in own and not path.is_symlink() for path in entries(folder))
     return is_all_own and not (metrics.exists() and metrics.stat().st_size)
 
 
 def rule_copies(folder: Path) -> set[str]:
     """Name the copies of rule files in a run's folder."""
     try:
-        recorded = read_recorded_experiment(folder, read_info(folder))
+        info = read_info(folder)
+        if isinstance(names := info.get(COPIES), list):
+            return set(map(str, names))
+        recorded = read_recorded_experiment(folder, info)
     except GossamerError:
         return set()
     sources = (str(recorded.policy.name), str(recorded.schedule.policy))
@@ -64,7 +67,7 @@ def rule_copies(folder: Path) -> set[str]:
 
 
 def _is_reserved(folder: Path) -> bool:
-    """Tell whether a folder has the two empty entries that a run makes before it writes anything else."""
+    """Tell whether a folder has the two empty entries that `reserved` makes before `given/` is written."""
     lock = folder / LOCK
     return _is_empty_folder(folder / STATE) and lock.is_file() and not lock.stat().st_size
 

@@ -29,6 +29,16 @@ def prefixed(prefix: str, line: str) -> str:
     return prefix + line
 
 
+def replaced(lines: Iterable[str], old: str, new: str) -> list[str]:
+    """Replace a text in each line. A detail remains one."""
+    return [
+        Detail(line.replace(old, new), line.brief.replace(old, new))
+        if isinstance(line, Detail)
+        else line.replace(old, new)
+        for line in lines
+    ]
+
+
 def printer(is_verbose: bool) -> Callable[[str], None]:
     """Return a function that prints a line to standard output, either in full or as the summary has it."""
 

@@ -10,9 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from gossamer._starters import STARTS, begin
-from gossamer._util.details import Detail, printer
+from gossamer._starters import STARTS, drafting, next_commands
+from gossamer._util.details import Detail, printer, replaced
 from gossamer._util.files import bundled
+from gossamer._util.whole_folder import whole_folder
 from gossamer.cli._new_label import ask_kind, ask_label
 from gossamer.cli._new_quantity import learn_quantity
 from gossamer.cli._new_signals import fails_on_postures, learn_signals
@@ -115,26 +116,30 @@ def new(
             )
     if is_blank and tables is None and plan is None:
         raise RunError("applies only to the starter arduino", "--blank", "leave it out")
-    commands = begin(folder, kind, boards, tables, with_data=plan is None)
-    report = (
-        learn_signals(folder / STARTS[kind].file, plan, is_blank, network, with_samples=with_samples) if plan else []
-    )
+    report: list[str] = []
+    with drafting(folder, kind, boards, tables, with_data=plan is None) as draft:
+        if plan:
+            report = learn_signals(draft, plan, is_blank, network, with_samples=with_samples)
+        elif tables is not None and tables.samples.target:
+            report = learn_quantity(draft, tables, is_blank, say, with_samples=with_samples)
+        elif tables is not None:
+            report = learn_tables(draft, folder, tables, is_blank, say, with_samples=with_samples)
+        link_project(draft)
     _announce(folder, kind, say)
     for line in board_notes(kind, boards):
         say(line)
-    if tables is not None:
-        learn = learn_quantity if tables.samples.target else learn_tables
-        report = learn(folder / STARTS[kind].file, tables, is_blank, say, with_samples=with_samples)
     helped = _SPARE_LESSONS if spares else _TABLE_LESSONS if files and tables and not tables.samples.target else None
-    for line in *describe_samples(folder, None if is_blank else helped), *report:
+    for line in (
+        *describe_samples(folder, None if is_blank else helped),
+        *replaced(report, str(draft.parent), str(folder)),
+    ):
         say(line)
     if STARTS[kind].board:
         print(f"{folder / 'README.md'} says how to flash and teach boards.")
-    print_next(commands)
+    print_next(next_commands(folder, kind))
 
 
 def _announce(folder: Path, kind: str, say: Callable[[str], None]) -> None:
-    link_project(folder / STARTS[kind].file)
     files = "\n".join(map(str, sorted(folder.iterdir())))
     say(Detail(files, f"created the project {folder}, with its settings in {folder / STARTS[kind].file}"))
     if NO_ADDRESS in (folder / REQUIREMENTS).read_text("utf-8"):
@@ -206,11 +211,12 @@ def copy_examples(out: Path) -> None:
             for path in sorted((package / kind).rglob("*"))
             if path.is_file() and not {"results", "__pycache__"} & set(path.parts)
         ]
-        new = [path for path in files if not os.path.lexists(out / path.relative_to(package))]
-        for path in new:
-            target = out / path.relative_to(package)
-            target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(path, target)
+        with whole_folder(out / kind, lambda: None) as draft:
+            new = [path for path in files if not os.path.lexists(out / path.relative_to(package))]
+            for path in new:
+                target = draft / path.relative_to(package / kind)
+                target.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(path, target)
         for project in sorted((out / kind).glob("*/CMakeLists.txt")):
             link_project(project.with_name(f"{project.parent.name}.toml"))
         kept = f", {len(files) - len(new)} were there" if len(new) < len(files) else ""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._starters import STARTS, begin
+from gossamer._starters import drafting, next_commands
 from gossamer._system import quoted
+from gossamer._util.details import replaced
 from gossamer.errors import RunError
+from gossamer.fleet._esp_idf.cmake import link_project
 from gossamer.fleet._new.from_run import find_run, refuse_model_files, write_run_project
 from gossamer.fleet._new.signals import Request
 
@@ -30,17 +31,10 @@ def new_from_run(
         raise RunError("only the starter arduino takes a run", str(files[0]), "add --from arduino")
     if request.label is not None or request.columns:
         raise RunError("does not apply to a run", "--column" if request.columns else "--label", "leave it out")
-    did_exist = folder.exists()
-    commands = begin(folder, kind, boards, with_data=False)
-    fleet_file = folder / STARTS[kind].file
-    try:
-        made = write_run_project(fleet_file, run, request, is_blank=is_blank, with_samples=with_samples)
-    except BaseException:
-        for path in folder.iterdir():  # `begin` has made sure that the folder was empty.
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
-        if not did_exist:
-            folder.rmdir()
-        raise
+    with drafting(folder, kind, boards, with_data=False) as draft:
+        made = write_run_project(draft, run, request, is_blank=is_blank, with_samples=with_samples)
+        link_project(draft)
+    commands = next_commands(folder, kind)
     if made.has_application:
-        commands = (commands[0], quoted("gossamer", "fleet", "flash", fleet_file))
-    return made.lines, commands
+        commands = (commands[0], quoted("gossamer", "fleet", "flash", folder / draft.name))
+    return replaced(made.lines, str(draft.parent), str(folder)), commands

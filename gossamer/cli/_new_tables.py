@@ -29,9 +29,18 @@ _FOREST_FILE: Final = "forest.joblib"
 
 
 def learn_tables(
-    fleet_file: Path, tables: BoardTables, is_blank: bool, say: Callable[[str], None], *, with_samples: bool = False
+    fleet_file: Path,
+    project: Path,
+    tables: BoardTables,
+    is_blank: bool,
+    say: Callable[[str], None],
+    *,
+    with_samples: bool = False,
 ) -> list[str]:
-    """Say how the tables were read, and return the lines of the result. Unless `is_blank`, boards start from it."""
+    """Say how the tables were read, and return the lines of the result. Unless `is_blank`, boards start from it.
+
+    `fleet_file` lies in the draft of the folder `project`.
+    """
     for line in describe_tables(tables):
         say(line)
     try:
@@ -57,7 +66,7 @@ def learn_tables(
     return [
         *lines,
         *_no_gain_warnings(boards, tables),
-        *_offer_forest(forest, boards, scores["forest"], fleet_file.parent),
+        *_offer_forest(forest, boards, scores["forest"], fleet_file.parent, project),
     ]
 
 
@@ -113,7 +122,7 @@ def _no_gain_warnings(boards: ClassScores, tables: BoardTables) -> Iterator[str]
     yield f"warning: the boards do no better than {baseline}, beyond chance; {fix}"
 
 
-def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder: Path) -> list[str]:
+def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, draft: Path, project: Path) -> list[str]:
     """Save the forest, and say how to export it, if the boards are far behind its balanced accuracy."""
     import joblib
 
@@ -121,8 +130,8 @@ def _offer_forest(forest: Any, boards: ClassScores, scores: ClassScores, folder:
     one_row = 1 / (min(one.tested for one in scores.counts) * len(scores.counts))
     if not _has_learned(scores) or lead < max(_FAR_BEHIND, _FAR_BEHIND_ROWS * one_row):
         return []
-    joblib.dump(forest, folder / _FOREST_FILE, compress=True)
-    command = quoted("gossamer", "codegen", folder / _FOREST_FILE, "-o", folder / "forest", "--name", "forest")
+    joblib.dump(forest, draft / _FOREST_FILE, compress=True)
+    command = quoted("gossamer", "codegen", project / _FOREST_FILE, "-o", project / "forest", "--name", "forest")
     behind = f"{100 * lead:.0f} points behind the forest in balanced accuracy"
     offer = "if boards need not learn, export the forest as C with this command:"
     return [f"warning: the boards are {behind}; {offer}", f"  {command}"]

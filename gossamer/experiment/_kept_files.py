@@ -29,17 +29,17 @@ _COPIED_BYTES_MOST: Final = 10 << 20  # of the data, and of the first weights
 _Copy = Callable[[Path, Path], object]
 
 
-def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, bool]:
-    """Copy small files into a run's folder. Return the experiment with relative paths, and whether all lie inside.
+def with_kept_files(experiment: Experiment, folder: Path, draft: Path) -> tuple[Experiment, bool]:
+    """Copy small files into the draft of a run's folder.
 
-    Raises: OSError.
+    Return the experiment with paths relative to the folder, and whether all lie inside. Raises: OSError.
     """
     folder = folder.resolve()
     copies: dict[Path, Path] = {}
     for section in PATHS:
-        copies |= copy_small_files(
-            experiment, section, folder / GIVEN / section, folder, partial(store_copy, run=folder)
-        )
+        store = partial(store_copy, run=folder, draft=draft)
+        drafted = copy_small_files(experiment, section, draft / GIVEN / section, folder, store)
+        copies |= {path: folder / copy.relative_to(draft) for path, copy in drafted.items()}
     places = []
 
     def relative(name: str) -> str:
@@ -51,7 +51,7 @@ def with_kept_files(experiment: Experiment, folder: Path) -> tuple[Experiment, b
         except ValueError:  # It is on another drive.
             return name
 
-    kept = with_files(experiment.kept_in(folder), relative)
+    kept = with_files(experiment.kept_in(draft), relative)
     return kept, all(place.is_relative_to(folder) for place in places)
 
 

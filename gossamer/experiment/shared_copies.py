@@ -10,22 +10,24 @@ import os
 import shutil
 import stat
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from gossamer._system import IS_WINDOWS
-from gossamer._util.cache import building, make_cache_folder
+from gossamer._util.cache import in_turn
 from gossamer._util.files import whole_file
-from gossamer.errors import GossamerError
 
 _SHARED_BYTES_LEAST: Final = 128 << 10
 _BLOCK_BYTES: Final = 1 << 20
 _WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
 
 
-def store_copy(source: Path, target: Path, run: Path) -> None:
-    """Copy a file to `target` in the folder `run`, or link an equal copy in a run beside that. Raises OSError."""
+def store_copy(source: Path, target: Path, run: Path, draft: Path | None = None) -> None:
+    """Copy a file to `target` in the folder `run`, or link an equal copy in a run beside that. Raises OSError.
+
+    If that folder has a `draft`, `target` lies in that.
+    """
     size_bytes = source.stat().st_size
     target.parent.mkdir(parents=True, exist_ok=True)
     # Windows refuses to delete or replace a read-only file, so a shared one could not be protected there.
@@ -33,8 +35,8 @@ def store_copy(source: Path, target: Path, run: Path) -> None:
         with whole_file(target) as partial:
             shutil.copyfile(source, partial)
         return
-    with _in_turn(), whole_file(target) as partial:
-        for other in _copies(run.resolve(), target.relative_to(run), size_bytes):
+    with in_turn("run-inputs"), whole_file(target) as partial:  # Of parallel runs, only the first copies it.
+        for other in _copies(run.resolve(), target.relative_to(draft or run), size_bytes):
             with suppress(OSError):  # It was deleted meanwhile, or the file system has no hard links.
                 partial.hardlink_to(other)
                 if _are_equal(source, partial):
@@ -43,15 +45,6 @@ def store_copy(source: Path, target: Path, run: Path) -> None:
         shutil.copyfile(source, partial)
         with suppress(OSError):  # Some file systems have no permissions.
             partial.chmod(partial.stat().st_mode & ~_WRITABLE)
-
-
-@contextmanager
-def _in_turn() -> Iterator[None]:
-    """Wait for other runs that are storing a file, so that only the first of them copies it."""
-    with ExitStack() as stack:
-        with suppress(GossamerError):  # The lock only saves space.
-            stack.enter_context(building(make_cache_folder(GossamerError) / "run-inputs"))
-        yield
 
 
 def _copies(run: Path, name: Path, size_bytes: int) -> Iterator[Path]:

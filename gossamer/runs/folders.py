@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer._results.recorded import as_begun, different_keys, is_run, read_info, read_recorded_experiment
+from gossamer._util.whole_folder import recover
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
 
@@ -40,6 +41,10 @@ def _create(name: str) -> Path:
         try:
             folder.mkdir()
         except FileExistsError:
+            if recover(folder):  # A run was killed while it wrote its first files here.
+                with suppress(OSError):
+                    folder.rmdir()
+                    return _create(name)
             continue
         except FileNotFoundError:
             _RUNS.mkdir(exist_ok=True)

@@ -14,6 +14,7 @@ from gossamer._results.classes import stored_class_scores
 from gossamer._results.constant import constant_score
 from gossamer._results.drafts import untranslated_note
 from gossamer._results.extra_columns import node_means
+from gossamer._results.own_files import is_free
 from gossamer._results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
 from gossamer._results.references import constant_meaning, labelled
 from gossamer._system import quoted
@@ -116,7 +117,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if out is None and request.resume:
         asked = load(request.experiment, request.overrides)
         out = folder_to_resume(default_name(request, asked), asked)
-    resumed = out if out is not None and request.resume and is_run(out) else None
+    resumed = out if out is not None and request.resume and is_run(out) and not is_free(out) else None
     if resumed is not None:
         from gossamer.runs._corrected import refuse_corrected
 
@@ -142,7 +143,9 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         build_core(request.on, watcher, job.image)  # before the run's time begins
     if resumed is None and (note := lockstep_note(experiment)):
         watcher.say(note)
-    start = Recorder.resume if request.resume else Recorder.create
+    if request.resume and resumed is None:
+        watcher.say(f"note: nothing was recorded in {out}, so the run starts from the beginning")
+    start = Recorder.create if resumed is None else Recorder.resume
     weights = None
     placing = new_folder(default_name(request, experiment)) if out is None else nullcontext(out)
     with Stop(watcher.say) as stop, placing as folder:

@@ -172,10 +172,10 @@ def test_the_weakest_classes_come_first_and_the_rest_are_named():
 
 def test_the_forest_gains_nothing_by_ignoring_a_class(tmp_path):
     finding, ignoring = scores_of([[1700, 232], [12, 55]]), scores_of([[1932, 0], [57, 10]])
-    assert not _offer_forest(None, finding, ignoring, tmp_path)
+    assert not _offer_forest(None, finding, ignoring, tmp_path, tmp_path)
     # Two rows are chance.
-    assert not _offer_forest(None, scores_of([[1932, 0], [3, 0]]), scores_of([[1932, 0], [1, 2]]), tmp_path)
-    warning, _ = _offer_forest(None, ignoring, finding, tmp_path)
+    assert not _offer_forest(None, scores_of([[1932, 0], [3, 0]]), scores_of([[1932, 0], [1, 2]]), tmp_path, tmp_path)
+    warning, _ = _offer_forest(None, ignoring, finding, tmp_path, tmp_path)
     assert "28 points behind" in warning  # The balanced accuracies are 85.0 and 57.5 %.
 
 

@@ -12,6 +12,7 @@ from typing import Final
 from gossamer._results.own_files import rule_copies
 from gossamer._system import system
 from gossamer._util.outputs import IsOwn, check_outputs, files_below, starting_with
+from gossamer._util.whole_folder import recover
 from gossamer.errors import RunError
 from gossamer.fleet._folder.folder import KEY
 
@@ -42,6 +43,7 @@ def emptied(folder: Path) -> Iterator[None]:
         except BlockingIOError as error:
             what = "another `gossamer fleet try` is running in this folder"
             raise RunError(what, str(folder), f"wait for it, or {_ELSEWHERE}") from error
+        recover(folder)
         if key := next(folder.rglob(KEY), None):
             what = f"holds a fleet's key, {key.relative_to(folder)}, which `fleet try` would delete"
             raise RunError(what, str(folder), _ELSEWHERE)

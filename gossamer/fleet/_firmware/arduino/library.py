@@ -69,13 +69,17 @@ def write_fleet_library(
     files |= {f"{_SOURCES}/{file}": text for file, text in source_files(fleet, image).items()}
     files["extras/partitions.csv"] = (PORT / "partitions.csv").read_bytes()
     notes: list[str] = []
-    definition = folder / _SOURCES / DEFINITION
-    pattern = f"/{_SOURCES}/*{DEFINITION}"  # This also covers the unfinished copy that a killed build leaves.
-    if ignore_samples(folder, [image], pattern) and definition.exists():
-        notes.append(tracking_warning(definition))
-    write_package(folder, title, files, notes.append)
-    with guarding(folder / _SOURCES, [KEY_HEADER]):
-        write_whole(folder / _SOURCES / KEY_HEADER, key_header(read_fleet_key(built)), private=True)
+
+    def add_secrets(draft: Path) -> None:
+        """Write the key, and hide it and the samples from git. An existing `.gitignore` is extended in its place."""
+        definition = folder / _SOURCES / DEFINITION
+        top = folder if (folder / ".gitignore").exists() else draft
+        if ignore_samples(top, [image], f"/{_SOURCES}/*{DEFINITION}") and definition.exists():
+            notes.append(tracking_warning(definition))
+        with guarding((folder if (folder / _SOURCES).is_dir() else draft) / _SOURCES, [KEY_HEADER]):
+            write_whole(draft / _SOURCES / KEY_HEADER, key_header(read_fleet_key(built)), private=True)
+
+    write_package(folder, title, files, notes.append, add_secrets)
 
     yield from notes
     yield from _warnings(fleet, image)
