@@ -253,6 +253,7 @@ def test_there_is_something_to_check() -> None:
     assert len(SOURCES) > 20 and len(CORE) > 20 and len(Q8) > 20 and len(F32) > 10 and len(SIGNAL) > 10
 
 
+@pytest.mark.long
 def test_one_module_parses_toml() -> None:
     parsers = {"tomllib", "tomli", "tomlkit"}
     users = {module_name(path) for path in SOURCES for _, name in imports(parsed(path), path) if inside(name, parsers)}

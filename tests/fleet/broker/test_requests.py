@@ -207,3 +207,5 @@ def test_the_broker_queues_nothing_for_an_absent_subscriber(tmp_path):
             until(lambda: heard)
     assert heard == [b"now"]
     assert owner.publish_by("label/0", b"no broker", time.time() + 20) is Delivery.DROPPED
+    with mosquitto(tmp_path, "allow_anonymous false", port=address.port):
+        assert owner.publish_by("label/0", b"no login", time.time() + 20) is Delivery.DROPPED
