@@ -9,12 +9,6 @@ extern const uint8_t gs_experiment_offset[];
 extern const uint8_t gs_checkpoints_offset[];
 extern const uint8_t gs_flash_end[];
 
-/* Also for whoever loads the program into RAM by a debugger: an identity that stands here already is kept. It is no
-   part of what start.S clears. */
-__attribute__((section(".data"))) gs_identity_t gs_identity = {0};
-/* Where such a loader put the experiment; NULL: it is in flash. */
-__attribute__((section(".data"))) const uint8_t *volatile gs_experiment_loaded = NULL;
-
 static gs_flash_t checkpoints;
 static bool has_checkpoints;
 
@@ -25,20 +19,16 @@ static uint32_t offset_of(const uint8_t *symbol)
 
 const gs_identity_t *gs_board_identity(void)
 {
-    volatile const gs_identity_t *given = &gs_identity;
-    if (given->magic != GS_IDENTITY_MAGIC &&
-        gs_spi_flash_read(offset_of(gs_identity_offset), (uint8_t *)&gs_identity, sizeof gs_identity)) {
+    static gs_identity_t identity;
+    if (gs_spi_flash_read(offset_of(gs_identity_offset), (uint8_t *)&identity, sizeof identity)) {
         return NULL;
     }
-    return given->magic == GS_IDENTITY_MAGIC ? &gs_identity : NULL;
+    return identity.magic == GS_IDENTITY_MAGIC ? &identity : NULL;
 }
 
 const uint8_t *gs_board_experiment(size_t len, uint8_t **memory, size_t *memory_bytes)
 {
     const uint32_t offset = offset_of(gs_experiment_offset);
-    if (gs_experiment_loaded != NULL) {
-        return gs_experiment_loaded;
-    }
     if (len > offset_of(gs_checkpoints_offset) - offset || len + 15 > *memory_bytes) {
         return NULL;
     }
