@@ -354,7 +354,7 @@ static void test_receiving(void)
     CHECK(RECEIVES("\nGOSSAMER?\0"));
     const uint32_t began = cycles;
     for (uint32_t i = 0; i < 6000; ++i) {
-        usb_input.bytes[usb_input.len++] = (uint8_t)i;
+        usb_input.bytes[usb_input.len++] = (uint8_t)(i % 251); /* With a period of 256, an overrun would not show. */
     }
     pass(5);
     while ((interrupts_raised & interrupts_on) != 0) {
@@ -365,7 +365,7 @@ static void test_receiving(void)
     CHECK(cycles - began < 4 * MS); /* a packet a millisecond would take 64 */
     while (gs_lines_heard() || held > 0) {
         for (int byte = gs_board_get(); byte >= 0; byte = gs_board_get()) {
-            CHECK(byte == (int)(got & 0xFF));
+            CHECK(byte == (int)(got % 251));
             got += 1;
         }
         gs_lines_receive();
