@@ -22,13 +22,13 @@ jobs:
       image: python:3.14-bookworm # the system and the Python for which .ci/run names its packages
       options: --init --privileged # for the Docker daemon of the tests, and the mounts of the step `bare`
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests of compatibility read the released commits
           persist-credentials: false
       - name: Let git read a checkout that another user owns
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Name the job and the week
@@ -39,7 +39,7 @@ jobs:
       # A build is named by a hash of its inputs, so another commit's cache is safe to use. Unpacking makes every build
       # look recently used and none would ever be deleted, so each week begins with an empty cache.
       - name: Keep the compiled C and the toolchain between runs
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/gossamer/*
@@ -50,7 +50,7 @@ jobs:
         run: echo "$ARGUMENTS" | xargs .ci/run --keep-going --without test-data
       - name: Keep the logs and durations
         if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ steps.names.outputs.job }}
           path: build/ci

@@ -37,7 +37,7 @@ _JOB: Final = """
 {setup}
       - run: pip install -r requirements.txt
 {steps}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{{{ !cancelled() }}}}
         with:
           name: {name}
@@ -45,14 +45,14 @@ _JOB: Final = """
 """
 _WITH_PYTHON: Final = f"""\
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "{PYTHON}\""""
 _WITH_IDF: Final = f"""\
     container: espressif/idf:v5.5.4 # It has ESP-IDF and Espressif's QEMU, but an older Python.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
       - run: python3 -m venv /tmp/uv && /tmp/uv/bin/pip install uv
       - run: /tmp/uv/bin/uv venv --seed --python {PYTHON} /tmp/venv && echo /tmp/venv/bin >> "$GITHUB_PATH\""""
@@ -86,12 +86,12 @@ jobs:
     runs-on: [self-hosted, linux]
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: python{python} -m venv .venv && echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
       - run: pip install -r requirements.txt
       - run: gossamer toolchain install
       - run: exec gossamer run {file} --on hil --max-restarts 0 --out runs/boards --junit runs/boards.xml
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{{{ !cancelled() }}}}
         with:
           name: boards
