@@ -35,14 +35,17 @@ BLOCK_BYTES: Final = FREE_RAM_BYTES - _SMALL_BLOCKS_BYTES
 BLOCK_BYTES_WITH_WIFI: Final = _rounded_down(min(_STARTER_RAM_BYTES["words"], _STARTER_RAM_BYTES["machine"]))
 BLOCK_BYTES_WITH_CAMERA: Final = _rounded_down(_STARTER_RAM_BYTES["camera"])
 
-# A program's static RAM plus the largest free block once Wi-Fi runs. It was 323,499 bytes for the starter `words` and
-# 339,271 for `machine`.
-_STATIC_AND_BLOCK_BYTES: Final = 320_000
-_DOUBT_BYTES: Final = 20_000  # that another program may have beyond this
+# The model of the heap: a program's static RAM plus its free heap, or plus the largest block, once Wi-Fi runs. This is
+# what `board calibrate` measures, so these figures have no margin. Shares and margins are subtracted from them below.
+# An experiment's node had 391,000 bytes at a broker, of which 8 kB of RTC memory are assumed to join the heap.
+_MQTT_CLIENT_BYTES: Final = 10_000  # An estimate of its task's stack of 6 KiB, its state and its socket.
+_STATIC_AND_HEAP_BYTES: Final = 391_000 + _MQTT_CLIENT_BYTES
+_STATIC_AND_BLOCK_BYTES: Final = 339_271  # This was measured with `machine`, the starter that allocates the least.
+# What an application's drivers and tasks may take from that block. Those of `words` take 15,772 bytes.
+_DRIVERS_BYTES: Final = 19_271
+_STARTER_STATIC_BYTES: Final = 140_000  # The static RAM of `words`, without its backbone's arena.
+_DOUBT_BYTES: Final = 20_000  # that another program may have beyond the usual room
 
-# A program's static RAM plus its whole heap once Wi-Fi and MQTT are connected, without the frames' buffers. Of these
-# bytes, 8 kB of RTC memory are assumed to join the heap. The rest was measured with an experiment's node.
-_STATIC_AND_HEAP_BYTES: Final = 391_000
 _NODE_STATIC_BYTES: Final = 131_151
 _CIPHER_STATE_BYTES: Final = 3000  # An estimate of the key slots and the random generator of Mbed TLS.
 _CIPHER_FRAME_BYTES: Final = 28  # What encryption adds to each buffered frame of a node (SPEC.md 9.7).
@@ -85,8 +88,7 @@ class FleetRoom:
 
 def modelled_heap_bytes(static_bytes: int) -> tuple[int, int]:
     """Return the free heap and its largest block, once Wi-Fi runs in a program with so much static RAM."""
-    block_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes
-    return block_bytes + _SMALL_BLOCKS_BYTES, block_bytes
+    return _STATIC_AND_HEAP_BYTES - static_bytes, _STATIC_AND_BLOCK_BYTES - static_bytes
 
 
 def _surplus_bytes(measured: Measurements | None) -> tuple[int, int]:
@@ -107,10 +109,13 @@ def camera_block_bytes(measured: Measurements | None) -> int:
     return max(BLOCK_BYTES_WITH_CAMERA + _surplus_bytes(measured)[1], 1000)
 
 
-def _heap_beside_broker(link: NodeLink, mtu_bytes: int, static_bytes: int, buffers: NodeBuffers) -> int:
+def _heap_beside_broker(
+    link: NodeLink, mtu_bytes: int, static_bytes: int, buffers: NodeBuffers, measured: Measurements | None
+) -> int:
     """Return the heap that a program, its network stack and its full buffers leave."""
-    taken_bytes = static_bytes + buffers.frames_bytes(mtu_bytes) + buffers.sending_bytes(mtu_bytes)
-    return _STATIC_AND_HEAP_BYTES - taken_bytes - (_TLS_BYTES if link == "MQTT with TLS" else 0)
+    free_bytes = modelled_heap_bytes(static_bytes)[0] + _surplus_bytes(measured)[0]
+    client_bytes = _MQTT_CLIENT_BYTES + (_TLS_BYTES if link == "MQTT with TLS" else 0)
+    return free_bytes - client_bytes - buffers.frames_bytes(mtu_bytes) - buffers.sending_bytes(mtu_bytes)
 
 
 def node_room_bytes(
@@ -122,25 +127,23 @@ def node_room_bytes(
         left_bytes = FREE_RAM_BYTES - (buffers.inbox + 1) * mtu_bytes - _LINE_BYTES
     else:
         static_bytes = _NODE_STATIC_BYTES + _CIPHER_STATE_BYTES
-        left_bytes = _heap_beside_broker(link, mtu_bytes + _CIPHER_FRAME_BYTES, static_bytes, buffers)
-        left_bytes += _surplus_bytes(measured)[0]
+        left_bytes = _heap_beside_broker(link, mtu_bytes + _CIPHER_FRAME_BYTES, static_bytes, buffers, measured)
     return max(1000, min(left_bytes // 1000 * 1000, BLOCK_BYTES))
 
 
 def fleet_room(
     link: NodeLink | None,
     mtu_bytes: int,
-    static_bytes: int = _STATIC_AND_BLOCK_BYTES - BLOCK_BYTES_WITH_WIFI,
+    static_bytes: int = _STARTER_STATIC_BYTES,
     buffers: NodeBuffers | None = None,
     measured: Measurements | None = None,
 ) -> FleetRoom:
     """Return what a program with Wi-Fi leaves for a fleet's board. `link` is None for a board without a broker."""
-    more_heap_bytes, more_block_bytes = _surplus_bytes(measured)
-    left_bytes = _STATIC_AND_BLOCK_BYTES - static_bytes + more_block_bytes
+    left_bytes = modelled_heap_bytes(static_bytes)[1] + _surplus_bytes(measured)[1] - _DRIVERS_BYTES
     if link is not None:
         buffers = replace(buffers or NodeBuffers(), kept_messages=0)  # A fleet repeats its messages by itself.
         longest_bytes = mtu_bytes + SEAL_BYTES
-        heap_bytes = _heap_beside_broker(link, longest_bytes, static_bytes + _SENSING_BYTES, buffers) + more_heap_bytes
+        heap_bytes = _heap_beside_broker(link, longest_bytes, static_bytes + _SENSING_BYTES, buffers, measured)
         left_bytes = min(left_bytes, heap_bytes // 1000 * 1000)
     return FleetRoom(max(left_bytes, 0), max(left_bytes + _DOUBT_BYTES, 0))
 
@@ -150,9 +153,9 @@ _APP_BYTES: Final = 0x180000  # of the program's partition, in every table
 # The flash for a backbone's constants. tests/fleet/esp_idf/test_program_size.py keeps these figures true.
 FREE_FLASH_BYTES: Final = _APP_BYTES - 150_000  # No program leaves more, since our portable code alone takes that.
 # A program links one learner. These figures hold at a broker, on the board that needs the most drivers.
-_ROOM_AT_BROKER_BYTES: Final = {Learner.NETWORK: 335_000, Learner.EXAMPLES: 445_000, Learner.ANOMALY: 455_000}
+_ROOM_AT_BROKER_BYTES: Final = {Learner.NETWORK: 340_000, Learner.EXAMPLES: 455_000, Learner.ANOMALY: 465_000}
 _CAMERA_FLASH_BYTES: Final = 70_000  # that a camera's drivers take beyond those
-_BROKER_FLASH_BYTES: Final = 125_000  # that MQTT, TLS and their network stack take beyond ESP-NOW
+_BROKER_FLASH_BYTES: Final = 110_000  # that MQTT, TLS and their network stack take beyond ESP-NOW
 
 
 def backbone_room_bytes(learner: Learner, *, at_broker: bool, has_camera: bool) -> int:

@@ -108,7 +108,7 @@ def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
         yield f"for {name}, copy both into the project, and run: idf.py {build_options(profile)} {defaults} flash"
         largest = max(placements, key=lambda it: it.least_ram_bytes)
         for link in get_args(NodeLink):  # from the one that leaves the most
-            room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes)
+            room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes, measured=job.experiment.time.measured)
             if not largest.within(room_bytes).fits_memory:
                 what = f"a node on {name} needs {largest.least_ram_bytes:,} bytes of RAM"
                 mend = f"choose a module with PSRAM, or state ram = {room_bytes}"
@@ -119,7 +119,7 @@ def write_module_files(job: Job, out: Path) -> Iterator[Path | str]:
 def room_notes(job: Job, placement: Placement) -> Iterator[str]:
     """Describe each link beside which an ESP-IDF node cannot have the internal RAM that its placement assumes."""
     for link in get_args(NodeLink):
-        room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes)
+        room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes, measured=job.experiment.time.measured)
         tight = placement.within(room_bytes)
         if placement.ram_bytes <= room_bytes and placement.fits_memory:
             continue

@@ -132,7 +132,7 @@ def variant_for(
     Raises RunError if the node does not fit the board.
     """
     link: NodeLink = "a serial line" if connection != "Wi-Fi" else "MQTT with TLS" if uses_tls else "MQTT"
-    room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes, _users_buffers())
+    room_bytes = node_room_bytes(link, job.experiment.link.mtu_bytes, _users_buffers(), job.experiment.time.measured)
     group = job.experiment.boards.group_of(node)
     if group is None:
         whole = _placement_on(board, memory_plan(job.image, node), len(job.image), room_bytes)

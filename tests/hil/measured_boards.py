@@ -32,7 +32,7 @@ class Hardware:
     # Bytes per second and percent lost. The ESP-FAQ has 214 kbit/s. A broadcast saves 314 of a packet's 3,210 us.
     unicast: tuple[int, int] = (26_750, 0)
     broadcast: tuple[int, int] = (29_650, 0)
-    ram: str = "192000,32000,8000,50000"  # As in an emulated chip. The stubs' Wi-Fi takes the last block.
+    ram: str = "208000,54000,8000,50000"  # As in an emulated chip. The stubs' Wi-Fi takes the last block.
     has_antenna: bool = True
 
 

@@ -77,7 +77,7 @@ def test_boards_that_equal_the_model_have_ratios_of_one(desk, tmp_path, capsys):
     text = (tmp_path / "measured.toml").read_text()
     file = read_measurements(tmp_path / "measured.toml")
     assert (file.chip, file.clock_mhz, file.firmware, file.boards) == ("esp32s3", 240, __version__, 2)
-    assert (file.heap_free_bytes, file.heap_block_bytes, file.heap_program_bytes) == (232_000, 192_000, STATIC_BYTES)
+    assert (file.heap_free_bytes, file.heap_block_bytes, file.heap_program_bytes) == (270_000, 208_000, STATIC_BYTES)
     assert not re.search("34.?85.?18|tty|1-2", text) and not file.is_emulated
 
 

@@ -17,9 +17,14 @@ def slower(**factors):
     }
 
 
-def heap(block_bytes):
-    """Return the keys of a heap. For a program of this size, the model expects 260,000 bytes and a block of 220,000."""
-    return {"heap_free_bytes": block_bytes + 40_000, "heap_block_bytes": block_bytes, "heap_program_bytes": 100_000}
+def heap(less_bytes):
+    """Return the keys of a heap that is smaller than the emulator's, and so is its largest block.
+
+    There, static RAM and free heap added up to 391,000 bytes beside an MQTT client of 10,000. Static RAM and the
+    largest block added up to 339,271.
+    """
+    sizes = {"heap_free_bytes": 301_000 - less_bytes, "heap_block_bytes": 239_271 - less_bytes}
+    return sizes | {"heap_program_bytes": 100_000}
 
 
 # The processor is 1.3 times slower, erases take twice as long, and the radio sends 60 kB/s and loses 15 %.

@@ -176,7 +176,7 @@ def test_without_a_file_nothing_mentions_one(tmp_path, capsys):
 
 
 def test_the_image_does_not_depend_on_the_file(tmp_path):
-    write_measured(tmp_path, **PLANTED, **heap(50_000))
+    write_measured(tmp_path, **PLANTED, **heap(170_000))
     file = radio_pair(tmp_path)
     assert job_of(file, MEASURED).image == job_of(file).image
 
@@ -247,7 +247,7 @@ def test_the_check_of_the_period_uses_the_measurements(tmp_path, capsys):
 
 def test_the_check_of_the_memory_uses_the_measured_heap(tmp_path, capsys):
     file = radio_pair(tmp_path, model={"layers": [64, 64, 10]}, experiment={"rounds": 1})
-    write_measured(tmp_path, **heap(80_000))
+    write_measured(tmp_path, **heap(140_000))
     assert run_json(capsys, file, "--check-boards")[0]["exit_code"] == 0
     shutil.rmtree(tmp_path / "run")
     found, _ = run_json(capsys, file, "--check-boards", f"--set={MEASURED}")

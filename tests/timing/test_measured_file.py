@@ -18,7 +18,7 @@ from tests.timing.pairs import pair
 ALL = {
     **PLANTED,
     **slower(int8_inference=0.9),
-    **heap(200_000),
+    **heap(61_000),
     "page_program_us": 500,
     "broadcast_kbps": 512.5,
     "broadcast_loss_percent": 0.0,
@@ -121,21 +121,39 @@ def test_the_modelled_figures_are_those_of_the_data_sheet_and_the_faq():
     expected |= {"broadcast_kbps": 214 * 3210 / 2896, "unicast_loss_percent": 0, "broadcast_loss_percent": 0}
     assert modelled_figures() == pytest.approx(expected)
     assert modelled_figures(100_000) == pytest.approx(
-        expected | {"heap_free_bytes": 260_000, "heap_block_bytes": 220_000}
+        expected | {"heap_free_bytes": 301_000, "heap_block_bytes": 239_271}
     )
 
 
-def test_a_smaller_heap_leaves_that_much_less_beside_wifi():
-    def rooms(measured):
-        return (
-            wifi_block_bytes(measured),
-            camera_block_bytes(measured),
-            fleet_room(None, 1024, measured=measured).usual_bytes,
-            fleet_room("MQTT with TLS", 1024, measured=measured).usual_bytes,
-            node_room_bytes("MQTT", 1024, measured=measured),
-            node_room_bytes("a serial line", 1024, measured=measured),
-        )
+def rooms(**keys):
+    measured = Measurements(**ORIGIN, **keys) if keys else None
+    return {
+        "wifi": wifi_block_bytes(measured),
+        "camera": camera_block_bytes(measured),
+        "fleet": fleet_room(None, 1024, measured=measured).usual_bytes,
+        "fleet with TLS": fleet_room("MQTT with TLS", 1024, measured=measured).usual_bytes,
+        "node": node_room_bytes("MQTT", 1024, measured=measured),
+        "node with TLS": node_room_bytes("MQTT with TLS", 1024, measured=measured),
+    }
 
-    assert rooms(Measurements(**ORIGIN, **heap(220_000))) == rooms(Measurements(**ORIGIN, **PLANTED)) == rooms(None)
-    less = rooms(Measurements(**ORIGIN, **heap(190_000) | {"heap_free_bytes": 220_000}))
-    assert [a - b for a, b in zip(rooms(None), less, strict=True)] == [30_000, 30_000, 30_000, 40_000, 40_000, 0]
+
+def test_a_board_that_equals_the_model_changes_no_room():
+    """A node has 391,000 bytes, less 134,151 static ones, 42 frames of 1,064, an outbox of 32,768 and TCP's 5,760."""
+    expected = {"wifi": 180_000, "camera": 135_000, "fleet": 180_000, "node": 173_000, "node with TLS": 145_000}
+    assert rooms().items() >= expected.items()
+    larger_program = {"heap_free_bytes": 274_241, "heap_block_bytes": 212_512, "heap_program_bytes": 126_759}
+    assert rooms(**heap(0)) == rooms(**larger_program) == rooms(**PLANTED) == rooms()
+
+
+@pytest.mark.parametrize("sign", [1, -1])
+def test_another_heap_changes_each_room_by_as_much(sign):
+    keys = heap(sign * 20_000) | {"heap_free_bytes": 301_000 - sign * 30_000}
+    less = [sign * (rooms()[name] - room) for name, room in rooms(**keys).items()]
+    assert less == [20_000, 20_000, 20_000, 30_000, 30_000, 30_000]
+    assert node_room_bytes("a serial line", 1024, measured=Measurements(**ORIGIN, **keys)) == 260_000
+
+
+def test_the_client_at_a_broker_takes_its_share_of_a_measured_heap():
+    """The radio's program has no MQTT client, so 391,000 bytes there are 10,000 fewer than the emulator's node had."""
+    found = rooms(heap_free_bytes=264_241, heap_block_bytes=193_241, heap_program_bytes=126_759)
+    assert (found["node"], found["node with TLS"]) == (163_000, 135_000)

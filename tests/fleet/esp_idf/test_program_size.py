@@ -23,6 +23,7 @@ from gossamer.fleet._config.board import CODECS, BoardKind, Sense
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._config.named_boards import missing_part, named_boards
 from gossamer.fleet._esp_idf.linking import learner_definitions
+from gossamer.fleet._esp_idf.sdkconfig import read_settings
 from gossamer.fleet._image.memory import check_backbone
 from gossamer.native import FIRMWARE
 from gossamer.spec.constants import Learner
@@ -39,9 +40,16 @@ SLACK_BYTES = 15_000  # A stated figure may be this much too cautious.
 # ESP-IDF, our port and the application. These are real programs of 0.23.0, built with ESP-IDF 5.5.4 and gcc 13.3, less
 # what `linked_bytes` gave for the same sources and options. As a check, most of the fleet's runtime was then compiled
 # with -Os. The real program shrank by 59,696 bytes, and `linked_bytes` by 59,760.
-WORDS_AT_BROKER_BYTES = 1_577_968 - 674_102  # on a XIAO, which has neither a bus nor addressable LEDs
-WORDS_OVER_ESP_NOW_BYTES = 1_452_848 - 674_102
-SENSOR_AT_BROKER_BYTES = 1_317_952 - 387_203  # on a DevKitC, with the drivers for I2C and its LED
+# `words` of 0.26.0 at a broker, on a Voice PE, corrects them. It had 1,550,832 bytes where they gave 1,542,204, and
+# 1,531,184 without the features that sdkconfig.defaults switches off. Of that saving, a program over ESP-NOW is
+# credited only with the software GCM. All figures include the access point, so they hold if an owner enables it.
+MISSED_BYTES = 1_550_832 - 1_542_204
+SWITCHED_OFF_BYTES = 1_550_832 - 1_531_184
+SOFTWARE_GCM_BYTES = 3_106
+# `words` ran on a XIAO, which has neither a bus nor addressable LEDs, and `sensor` on a DevKitC, which has both.
+WORDS_AT_BROKER_BYTES = 1_577_968 - 674_102 + MISSED_BYTES - SWITCHED_OFF_BYTES
+WORDS_OVER_ESP_NOW_BYTES = 1_452_848 - 674_102 + MISSED_BYTES - SOFTWARE_GCM_BYTES
+SENSOR_AT_BROKER_BYTES = 1_317_952 - 387_203 + MISSED_BYTES - SWITCHED_OFF_BYTES
 
 # Each driver was compiled with the same tools and linked alone, with the functions that the starters call.
 I2S_BYTES = 13_300
@@ -157,6 +165,15 @@ def test_the_starters_leave_room_for_the_owner_and_for_a_backbone(starters: dict
     check_partition(starters)
     check_backbone_room(starters)
     check_refusal(starters)
+
+
+def test_the_defaults_switch_off_what_these_sizes_leave_out() -> None:
+    options = {
+        name: value for name, (value, _) in read_settings([FIRMWARE / "port/esp_idf/sdkconfig.defaults"]).items()
+    }
+    unused = ("ESP_WIFI_ENTERPRISE_SUPPORT", "MBEDTLS_GCM_SUPPORT_NON_AES_CIPHER", "MQTT_TRANSPORT_WEBSOCKET")
+    assert options.items() >= {"MBEDTLS_TLS_CLIENT_ONLY": "y", **dict.fromkeys(unused, "n")}.items()
+    assert "ESP_WIFI_SOFTAP_SUPPORT" not in options, "an application may open an access point"
 
 
 def test_the_manual_states_the_room_that_the_build_checks() -> None:

@@ -150,9 +150,9 @@ def test_the_flash_for_a_backbone_depends_on_the_link_of_the_project(tmp_path: P
     (tmp_path / "CMakeLists.txt").touch()
     (tmp_path / "sdkconfig.defaults").write_text("CONFIG_GOSSAMER_RADIO=y\n")
     assert not (found := fit(140)).obstacles() and "warning" not in found.report()
-    assert mentions(found.report(), "the backbone takes", "fits over ESP-NOW", "broker", "375,000")
+    assert mentions(found.report(), "the backbone takes", "fits over ESP-NOW", "broker", "385,000")
     (tmp_path / "sdkconfig").write_text("# CONFIG_GOSSAMER_RADIO is not set\n")
-    assert mentions((found := fit(140)).report(), "warning", "at a broker", "375,000") and found.obstacles()
+    assert mentions((found := fit(140)).report(), "warning", "at a broker", "385,000") and found.obstacles()
     assert "broker" not in fit(110).report()
 
 

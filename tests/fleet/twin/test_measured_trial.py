@@ -185,7 +185,7 @@ def test_a_slow_radio_shows_in_the_trial_but_not_in_the_image(file, capfd):
     code, plain, said = tried(file, capfd, *words)
     image = (run / "experiment.bin").read_bytes()
     assert code == 0 and "figures" not in plain and "too slow" not in said and not (run / "measured.toml").exists()
-    measured = write_measured(file.parent, unicast_kbps=20, broadcast_kbps=20, **slower(training=1.3), **heap(210_000))
+    measured = write_measured(file.parent, unicast_kbps=20, broadcast_kbps=20, **slower(training=1.3), **heap(10_000))
     code, slow, said = tried(file, capfd, *words, f"--set={MEASURED}", "--verbose")
     assert (run / "experiment.bin").read_bytes() == image
     assert code == 4 and mentions(said, "warning", "too slow", "20 kbit/s", "at least 171", "8.6 times")
@@ -202,7 +202,7 @@ def test_a_slow_radio_shows_in_the_trial_but_not_in_the_image(file, capfd):
 
 @pytest.mark.long
 def test_a_trial_checks_the_measured_heap_and_marks_an_emulator(file, capfd):
-    write_measured(file.parent, **heap(50_000), source="emulator")
+    write_measured(file.parent, **heap(170_000), source="emulator")
     words = [f"--app={file.with_name('main.c')}", f"--set={MEASURED}", "--check-boards", "--seconds=5"]
     words.append("--set=model.layers=[17,100,2]")
     code, found, _ = tried(file, capfd, *words)

@@ -30,6 +30,7 @@ from tests.fleet.flashing import APP, IDENTITY, IMAGE, NVS, SAMPLES, table_bytes
 from tests.hil.idf.desk import HOST, PASSWORD, WIFI, Desk, NodeChip, desk  # noqa: F401
 from tests.link_fakes import small_job
 from tests.messages import mentions
+from tests.timing.measured import heap, write_measured
 
 Capture = pytest.CaptureFixture[str]
 long = pytest.mark.long
@@ -220,6 +221,17 @@ def test_a_node_that_leaves_the_network_too_little_is_refused(uses_tls: bool, hi
     variant_for(job, 0, board, "Wi-Fi" if uses_tls else "UART", pytest.fail)
     with pytest.raises(RunError, match="node 0 needs .* samples in flash.*PSRAM.*weights"):
         variant_for(job, 0, board, "Wi-Fi", print, uses_tls=uses_tls)
+
+
+def test_a_node_has_the_room_of_the_measured_heap(tmp_path: Path) -> None:
+    board = Board(Port("port"), "", "", 16, 0, {}, {}, {})
+    tables = {"model": {"layers": [64, 160, 10]}, "time": {"measured": "measured.toml", "clock_mhz": 240}}
+    write_measured(tmp_path, **heap(-40_000))
+    variant = variant_for(small_job(tmp_path, nodes=2, **tables), 0, board, "Wi-Fi", pytest.fail)
+    assert variant.room_bytes == 173_000 + 40_000
+    write_measured(tmp_path, **heap(3_000))
+    with pytest.raises(RunError, match="with MQTT leaves about 170,000"):
+        variant_for(small_job(tmp_path, nodes=2, **tables), 0, board, "Wi-Fi", print)
 
 
 @long
