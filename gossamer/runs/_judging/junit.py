@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,8 +43,12 @@ def write_junit(path: Path, suite_name: str, cases: Sequence[Case]) -> None:
     counts = {"tests": len(cases), "failures": outcomes.count("failure"), "errors": outcomes.count("error")}
     counts["skipped"] = outcomes.count("skipped")
     suite = ElementTree.Element("testsuite", {"name": suite_name} | {key: str(n) for key, n in counts.items()})
+    seen: Counter[tuple[str, str]] = Counter()
     for case in cases:
         subject, name, text = (_NOT_XML.sub("\ufffd", own) for own in (case.subject, case.name, case.text))
+        seen[subject, name] += 1
+        if seen[subject, name] > 1:  # GitLab shows only the first case of a name.
+            name += f" ({seen[subject, name]})"
         element = ElementTree.SubElement(suite, "testcase", classname=f"gossamer.{subject}", name=name)
         element.set("time", f"{case.seconds:.3f}")
         if case.outcome != "passed":
