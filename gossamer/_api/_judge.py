@@ -88,4 +88,5 @@ def judge(
         raise GossamerError("has no scores", repr(result), "give the result of gs.run, gs.study or gs.try_fleet")
     from gossamer.fleet._trial.judging import judge_fleet
 
-    return judge_fleet(result.fleet, result.scores, thresholds, obstacles=getattr(result, "obstacles", None))
+    obstacles, checked = getattr(result, "obstacles", None), getattr(result, "checked", ())
+    return judge_fleet(result.fleet, result.scores, thresholds, obstacles=obstacles, checked=checked)

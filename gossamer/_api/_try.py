@@ -47,6 +47,8 @@ class FleetResult:
     """The findings behind `gossamer.judge(check_boards=True)`; not a supported interface."""
     rmse: float | None = None
     """The root mean square error of a fleet that answers with a number, in the units of its target."""
+    checked: Sequence[str] = field(default=(), repr=False)
+    """What the search for `obstacles` has covered; not a supported interface."""
 
     def __str__(self) -> str:
         table = aligned(score_rows(self.fleet, self.traces, self.scores))
@@ -98,7 +100,13 @@ def try_fleet(
     say(f"report: {write_trial_report(tried)}")
     figures = fleet_figures(tried.fleet, tried.scores)
     return FleetResult(
-        tried.folder, **figures, scores=tried.scores, fleet=tried.fleet, traces=tried.traces, obstacles=tried.obstacles
+        tried.folder,
+        **figures,
+        scores=tried.scores,
+        fleet=tried.fleet,
+        traces=tried.traces,
+        obstacles=tried.obstacles,
+        checked=tried.checked,
     )
 
 

@@ -86,7 +86,7 @@ def open_bench(request: TryRequest, options: BenchOptions) -> Iterator[RealClock
     fleet = load_fleet(request.file, request.overrides)
     if fleet.own.trial.reach is not None or fleet.own.trial.one_way:
         raise SkipTest("fleet.trial cannot decide which boards on USB hear each other; run this test on the PC")
-    app, image, traces, is_synthetic, _ = read_scene(request, fleet, print)
+    app, image, traces, is_synthetic, *_ = read_scene(request, fleet, print)
     with (
         install_for_test(options, fleet, app, image, len(traces), print) as installed,
         BenchAir(fleet, installed, traces, request.out) as air,

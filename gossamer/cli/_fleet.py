@@ -107,9 +107,8 @@ def print_tried(
     if estimates := all_estimates(tried.scores):
         found["references"] = dict(estimates.references)
     found["timed"] = tried.strain.is_timed
-    return judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain, tried.obstacles), found | fleet_figures(
-        tried.fleet, tried.scores
-    )
+    verdict = judge_fleet(tried.fleet, tried.scores, thresholds, tried.strain, tried.obstacles, tried.checked)
+    return verdict, found | fleet_figures(tried.fleet, tried.scores)
 
 
 def _row(trace: str, score: Score) -> dict[str, Any]:

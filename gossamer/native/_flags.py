@@ -26,6 +26,10 @@ WITHOUT_VECTORS = "-DGS_LANES=1"
 SIZES_ONLY: tuple[str, ...] = (*FAST, WITHOUT_VECTORS, "-DGS_SIZES_ONLY")
 # These let addr2line name the lines of a user's sources. The firmware's objects are built without them.
 LINE_TABLES: tuple[str, ...] = ("-g1",) if IS_LINUX else ()
+# These let port/pc/idf/gs_memory.c count what a user's sources allocate. The firmware is built without them too.
+COUNTED_HEAP: tuple[str, ...] = tuple(
+    f"-D{name}=gs_app_{name}" for name in ("malloc", "calloc", "realloc", "aligned_alloc", "strdup", "free")
+)
 # CRC-32 and SHA-256 by this processor's instructions, where it has them; for builds with NATIVE.
 DIGESTS: tuple[str, ...] = (
     *(f"-I{FIRMWARE / folder}" for folder in ("node/base", "port/native")),

@@ -16,6 +16,7 @@ from gossamer._bundling import NODE, RUNTIME, node_sources, runtime_sources
 from gossamer.native._compiler import NATIVE, NATIVE_NARROW
 from gossamer.native._flags import (
     CHECKED,
+    COUNTED_HEAP,
     FAST,
     FIRMWARE,
     FREESTANDING,
@@ -235,6 +236,7 @@ def _flags_of(source: Path, flags: tuple[str, ...], level: str) -> tuple[str, ..
     if source.is_relative_to(FIRMWARE):
         needed = flags.index("-g1") if is_checked else None  # Sanitizers name lines there too.
         flags = tuple(flag for at, flag in enumerate(flags) if flag not in LINE_TABLES or at == needed)
+        flags = tuple(flag for flag in flags if flag not in COUNTED_HEAP)
     if level:
         flags = tuple(word for flag in flags for word in (level.split() if flag == "-O3" else (flag,)))
     if folder in _NARROW:

@@ -335,4 +335,33 @@ def test_a_sketch_with_too_much_data_is_red_and_a_smaller_one_hears_what_was_che
     assert mentions(told(capsys, "runs/scores.xml")[1], "ram: mine.ino:1", "rows takes 192,000", "make it smaller")
     change("mine.ino", "12000", "8000")
     assert first_step("scores") == 0
-    assert "checked: RAM, flash, the application's stacks, its pins\n" in capsys.readouterr().out
+    checked = capsys.readouterr().out.partition("checked: ")[2].partition("\n")[0]
+    assert mentions(checked, "RAM and flash", "sketch's static data", "allocations of constant size", "stacks", "ADC")
+
+
+def test_an_allocation_beyond_the_free_memory_is_red_unless_there_is_psram(new, capsys):
+    new("sensor")
+    start = "gossamer_start(&app);"
+    change("main/main.c", start, f"{start} static char *volatile kept; kept = calloc(100000, 4); kept[7] = 1;")
+    words = ["fleet", "try", "door.toml", "--seconds", "1", "--junit", "runs/scores.xml"]
+    assert main([*words, "--check-boards"]) == 4
+    for text in told(capsys, "runs/scores.xml"):
+        assert mentions(text, "ram: ", "'main'", "400,000", "NULL", "CONFIG_SPIRAM=y", "--accept ram"), text
+    assert main([*words, "--check-boards", "--accept", "ram"]) == 0
+    assert mentions(capsys.readouterr().out, "ram (accepted)", "400,000")
+    result = gs.try_fleet("door.toml", seconds=1)
+    assert mentions(capsys.readouterr().err, "warning: on board", "400,000") and not gs.judge(result, check_boards=True)
+    change("sdkconfig.defaults", "CONFIG_GOSSAMER_RADIO=y", "CONFIG_GOSSAMER_RADIO=y\nCONFIG_SPIRAM=y")
+    assert main([*words, "--check-boards"]) == 0
+    checked = capsys.readouterr().out.partition("checked: ")[2].partition("\n")[0]
+    assert (
+        mentions(checked, "static data", "allocations in this run", "stacks", "sensor's bus") and "ADC" not in checked
+    )
+
+
+def test_findings_of_one_kind_have_different_names_in_the_junit_file(new):
+    power = dict.fromkeys(("send", "listen", "compute", "idle", "sleep", "flash"), "1 mA")
+    new(energy={"wait": "sleep", "power": power})
+    assert first_step() == 4
+    names = [case.get("name") for case in ElementTree.parse("runs/boards.xml").iter("testcase")]
+    assert names == ["--check-boards firmware", "--check-boards firmware (2)"]

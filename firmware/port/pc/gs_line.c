@@ -34,7 +34,8 @@ static void write_message(char kind, const uint8_t *ms, const void *data, size_t
         fwrite(ms, 1, sizeof(uint32_t), out);
     }
     fwrite(data, 1, len, out);
-    if (kind == GS_LINE_TEXT || kind == GS_LINE_SLOW || kind == GS_LINE_ERROR || kind == GS_LINE_CRASH) {
+    if (kind == GS_LINE_TEXT || kind == GS_LINE_SLOW || kind == GS_LINE_ERROR || kind == GS_LINE_CRASH ||
+        kind == GS_LINE_SHORTAGE) {
         fflush(out);
     }
 }

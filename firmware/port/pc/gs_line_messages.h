@@ -233,6 +233,9 @@ static inline void gs_line_send_erased(uint32_t sector)
 /* The least free bytes so far as a u32, and a task's name, or none for the heap. */
 #define GS_LINE_MARGIN 'M'
 
+/* An allocation exceeds a board's heap (_twin/heap.py). Without data, this is withdrawn. */
+#define GS_LINE_SHORTAGE '^'
+
 /* A task's name, a zero byte, and what is wrong. The chip's console has the backtraces. */
 #define GS_LINE_FAULT 'J'
 

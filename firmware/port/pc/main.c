@@ -1,13 +1,15 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
    whoever started it (gossamer/fleet/_twin/boards.py).
 
-       board FOLDER START MS [measured ERASE_US PAGE_US TRAINING_PERMILLE] [calls | timed [PRODUCTS_PER_MS] [sketch]]
+       board FOLDER START MS [heap INTERNAL EXTERNAL MALLOCS_EXTERNAL REFUSES]
+             [measured ERASE_US PAGE_US TRAINING_PERMILLE] [calls | timed [PRODUCTS_PER_MS] [sketch]]
 
    FOLDER has identity.bin and experiment.bin, as the partitions of these names, trace.bin and device.bin; the board
    keeps flash.bin there.
    No other start of any board has the number START; MS is when it is. With `calls` it tells those of gs_line.h.
    With `timed` it pauses as gs_pauses.h describes. A `sketch` spends no time on a journal, since it writes none.
-   The figures after `measured` replace the modelled ones, as in gs_pauses_open. */
+   The figures after `measured` replace the modelled ones, as in gs_pauses_open. Those after `heap` are a
+   gs_heap_room_t. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +30,7 @@
 #include "gs_tasks.h"
 #include "gs_trace.h"
 #include "gs_watchdog.h"
+#include "idf/gs_app_heap.h"
 #include "idf/gs_nvs.h"
 #include "model/gs_receiver.h"
 #include "nvs_flash.h"
@@ -701,6 +704,11 @@ int main(int count, char **words)
     folder = words[1];
     int at = 4;
     uint32_t training_permille = 1000;
+    if (count > at + 4 && strcmp(words[at], "heap") == 0) {
+        gs_app_heap_limit((gs_heap_room_t){strtoul(words[at + 1], NULL, 10), strtoul(words[at + 2], NULL, 10),
+                                           words[at + 3][0] == '1', words[at + 4][0] == '1'});
+        at += 5;
+    }
     if (count > at + 3 && strcmp(words[at], "measured") == 0) {
         flash_times.erase_us = (uint32_t)strtoul(words[at + 1], NULL, 10);
         flash_times.page_us = (uint32_t)strtoul(words[at + 2], NULL, 10);

@@ -91,6 +91,11 @@ class Line(StrEnum):
     CRASH = "C", Way.UNTIMED, "The cause of a crash, a zero byte, and a u32 address for each call."
     ERROR = "E", Way.UNTIMED, "The reason why the program ends."
     MARGIN = "M", Way.UNTIMED, "The least free bytes so far as a u32, and a task's name, or none for the heap."
+    SHORTAGE = (
+        "^",
+        Way.UNTIMED,
+        "An allocation exceeds a board's heap (_twin/heap.py). Without data, this is withdrawn.",
+    )
     FAULT = "J", Way.UNTIMED, "A task's name, a zero byte, and what is wrong. The chip's console has the backtraces."
 
     START = "I", Way.TO_BOARD, "The first message to an emulated or real chip.", "u32 number, u32 ms"

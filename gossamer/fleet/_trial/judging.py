@@ -86,8 +86,12 @@ def judge_fleet(
     thresholds: Thresholds,
     strain: Strain | None = None,
     obstacles: Sequence[Obstacle] | None = None,
+    checked: Sequence[str] = (),
 ) -> Verdict:
-    """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have."""
+    """Check a fleet's scores against the thresholds. Raises GossamerError for one that fleets do not have.
+
+    `checked` names what the search for `obstacles` has covered of the application.
+    """
     ratios = {"min_accuracy": _accuracy, "min_found": _found, "max_false_alarms": _false_alarms}
     check_fleet(fleet, thresholds, has_strain=strain is not None, has_obstacles=obstacles is not None)
     checks = [Check("finished", True, f"{counted(len(scores), 'board')} ran to the end")]
@@ -98,8 +102,8 @@ def judge_fleet(
     if strain is not None:
         checks += _check_strain(strain, thresholds)
     if thresholds.check_boards and obstacles is not None:
-        checked = [name for name in OF_FLEETS if name != "radio" or fleet.own.trial.measured is not None]
-        checks += board_checks(obstacles, thresholds.accept, checked)
+        radio = ["the radio's speed"] if fleet.own.trial.measured is not None else []
+        checks += board_checks(obstacles, thresholds.accept, ["the fleet's RAM and flash", *radio, *checked])
     if not fleet.own.features:
         checks.append(Check("driver", True, describe_driver(fleet), is_evidence=fleet.own.device.is_simulated))
     return Verdict(fleet.name, tuple(checks))

@@ -64,3 +64,4 @@ class Tried:
     lessons: LessonSummary | None = None
     obstacles: Sequence[Obstacle] = ()
     origins: Origins | None = None  # With `fleet.trial.measured`.
+    checked: Sequence[str] = ()  # What the search for `obstacles` has covered of the application.

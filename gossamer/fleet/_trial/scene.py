@@ -39,10 +39,10 @@ _NOT_TUNED: Final = (
 
 def read_scene(
     request: TryRequest, fleet: Fleet, say: Callable[[str], None]
-) -> tuple[Path, bytes, list[Trace], bool, list[Obstacle]]:
+) -> tuple[Path, bytes, list[Trace], bool, list[Obstacle], Application]:
     """Return the application, the image, each board's trace, whether those are synthetic, and what boards cannot do.
 
-    Raises GossamerError.
+    The last item is what was read of the application. Raises GossamerError.
     """
     app = request.app or fleet.path.parent / "main"
     if request.app is None and not app.exists():
@@ -87,7 +87,8 @@ def read_scene(
         say(Detail(_NOT_TUNED.format(", ".join(fleet.tuning_obstacles))))
     for line in describe_boards(fleet, app):
         say(line)
-    return app, image, traces, read.is_synthetic and request.idle_boards is None, [*obstacles, *fit.obstacles()]
+    is_synthetic = read.is_synthetic and request.idle_boards is None
+    return app, image, traces, is_synthetic, [*obstacles, *fit.obstacles()], application
 
 
 def _announce(found: list[Obstacle], request: TryRequest, fleet: Fleet, say: Callable[[str], None]) -> list[Obstacle]:

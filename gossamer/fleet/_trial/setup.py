@@ -12,6 +12,7 @@ from gossamer.errors import RunError, need_linux
 from gossamer.experiment._origins import emulated_obstacles
 from gossamer.fleet._broker.questions import Teacher
 from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet._firmware.application.checks import Application
 from gossamer.fleet._image.front import front_sources
 from gossamer.fleet._image.rules import rules_sources
 from gossamer.fleet._image.voters import describe_asking
@@ -25,6 +26,7 @@ from gossamer.fleet._trial.request import TryRequest
 from gossamer.fleet._trial.scene import read_scene
 from gossamer.fleet._trial.sketches import derives_numbers
 from gossamer.fleet._twin.boards import build_board
+from gossamer.fleet._twin.heap import HeapRoom
 from gossamer.fleet._twin.radio.espnow import RadioModel
 from gossamer.fleet._weights.starting import check_output
 from gossamer.native import BuildError
@@ -63,6 +65,8 @@ class Setup:
     folder: Path
     ids: tuple[int, ...]  # The numbers of a sketch's boards. Those of other fleets have their positions.
     obstacles: Sequence[Obstacle]
+    application: Application
+    heap: HeapRoom | None  # The room for the application's allocations, if they are counted.
 
 
 def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
@@ -77,7 +81,7 @@ def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
         from gossamer.fleet._hardware.emulated.project import build_for_chip, find_chip_tools
 
         chip_tools = find_chip_tools()
-    app, image, traces, is_synthetic, obstacles = read_scene(request, fleet, say)
+    app, image, traces, is_synthetic, obstacles, application = read_scene(request, fleet, say)
     rules = rules_sources(fleet, image)
     chips = build_for_chip(chip_tools, fleet, app, image, len(traces), say) if chip_tools else ()
     try:
@@ -109,6 +113,24 @@ def prepare(request: TryRequest, say: Callable[[str], None]) -> Setup:
         say(line)
     kept = request.out or Path("runs") / f"{fleet.name}-try"
     check_output(fleet, kept)
+    heap = None if request.chip else application.heap_room(image)  # The emulated chip has a real one.
+    if heap is not None and request.accepted is not None and "ram" not in request.accepted:
+        heap = heap._replace(refuses=True)
     return Setup(
-        fleet, app, image, traces, is_synthetic, program, chips, rules, radio, unheard, teacher, kept, ids, obstacles
+        fleet,
+        app,
+        image,
+        traces,
+        is_synthetic,
+        program,
+        chips,
+        rules,
+        radio,
+        unheard,
+        teacher,
+        kept,
+        ids,
+        obstacles,
+        application,
+        heap,
     )

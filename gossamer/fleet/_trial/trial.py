@@ -18,8 +18,8 @@ from gossamer.errors import RunError
 from gossamer.fleet._broker.questions import Answerer
 from gossamer.fleet._broker.watch import Watcher, watching
 from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._firmware.application.pins import pin_obstacles
-from gossamer.fleet._firmware.application.program import PinUse
+from gossamer.fleet._firmware.application.heap import shortage_obstacles
+from gossamer.fleet._firmware.application.pins import PinWatch
 from gossamer.fleet._folder.folder import FleetFolder
 from gossamer.fleet._image.frozen import freezing_hint
 from gossamer.fleet._image.image import data_key, scaling_of
@@ -46,6 +46,7 @@ from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.link.processes import files_for
 from gossamer.record import read_run
 from gossamer.report import write_report
+from gossamer.runs._judging.boards import require_fit
 
 if TYPE_CHECKING:  # Only the runs that use emulators import them.
     from gossamer.fleet._hardware.emulated.air import ChipAir
@@ -95,7 +96,7 @@ class Trying:
         self._audits = [DriverAudit(self.fleet, board, needs_source) for board in air.boards]
         air.after_step = self._follow_drivers
         self._missing_results: dict[int, str] = {}  # By board, why it was tested without the last result.
-        self._pin_users: dict[int, int] = {}  # By pin, the first board whose application has used it.
+        self._pins = PinWatch()
 
     def await_results(self, end_ms: int) -> Generator[Event, None, int]:
         """Run up to the tests, and postpone those until the boards have the result of their last burst.
@@ -130,16 +131,19 @@ class Trying:
             if event.kind == Line.TEXT:
                 self._audits[event.board].see_line(event.text)
             elif event.kind == Line.GPIO:
-                self._pin_users.setdefault(event.pin, event.board)
+                self._pins.see(event)
             self._questions.see(event)
             yield event
 
-    def misused_pins(self) -> list[Obstacle]:
-        """Return the findings about the pins that boards have used so far, unless the source has shown one already."""
-        if any(obstacle.name == "pin" for obstacle in self._setup.obstacles):
-            return []
-        uses = (PinUse(pin, f"the application of board {board}") for pin, board in self._pin_users.items())
-        return list(pin_obstacles(self.fleet, uses))
+    def obstacles_in_run(self) -> list[Obstacle]:
+        """Return the findings about the heap so far, and about the pins unless the source has shown one already."""
+        setup = self._setup
+        found: list[Obstacle] = []
+        if setup.heap is not None:
+            found = shortage_obstacles({board.number: board.shortages for board in self.air.boards}, setup.heap)
+        if all(obstacle.name != "pin" for obstacle in setup.obstacles):
+            found += setup.application.obstacles_in_run(self._pins)
+        return found
 
     def check_drivers(self) -> None:
         """Judge what the drivers have delivered up to the end of a run. Raises RunError."""
@@ -213,8 +217,9 @@ class Trying:
             sent_bytes,
             strain,
             lessons,
-            [*setup.obstacles, *self.misused_pins()],
+            [*setup.obstacles, *self.obstacles_in_run()],
             origins=self._origins,
+            checked=setup.application.subjects(counts_heap=setup.heap is not None),
         )
 
 
@@ -229,16 +234,28 @@ def try_boards(
     `on_start` is given the time at which the run will end, again if the test rows had to wait for the boards' results.
     `tell` is given what the boards do, as they do it.
     """
-    with open_try(request, say) as trying:
+    with open_try(request, say) as trying, _naming_cause(trying, request):
         end_ms = 1000 * request.seconds if request.seconds else _end_of_traces_ms(trying)
         for event in _run_to_end(trying, end_ms, on_start):
             tell(event, trying.fleet)
-        for misuse in trying.misused_pins() if request.accepted is None else ():
+        for misuse in trying.obstacles_in_run() if request.accepted is None else ():
             say(f"warning: {misuse.message}")
         tried = trying.score()
         for board in trying.air.boards:
             board.await_callbacks(trying.air.ms)
         return tried
+
+
+@contextmanager
+def _naming_cause(trying: Trying, request: TryRequest) -> Iterator[None]:
+    """With `--check-boards`, report a refused allocation instead of the failure that follows it."""
+    try:
+        yield
+    except RunError:
+        if request.accepted is not None:
+            shortages = [found for found in trying.obstacles_in_run() if found.name == "ram"]
+            require_fit(trying.fleet.name, shortages, request.accepted)
+        raise
 
 
 def write_trial_report(tried: Tried) -> Path:
@@ -278,6 +295,7 @@ def open_try(request: TryRequest, say: Callable[[str], None]) -> Iterator[Trying
         say(f"{counted(len(traces), 'board')}; in a browser: gossamer live {kept}")
         air = _air_of(request, setup, key)
         air.radio = setup.radio
+        air.heap = setup.heap
         air.measured = fleet.own.trial.measured
         air.is_timed = is_timed(fleet, setup.app) and not (request.emulate or request.chip)
         if setup.ids:

@@ -19,11 +19,13 @@ from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._protocol.sealing import serve
 from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._twin.crashes import crash_error
+from gossamer.fleet._twin.heap import Shortage
 
 Message = tuple[bytes, bytes]  # The code of a member of `Line`, and the data.
 STEP_MS: Final = 250  # frames are under way for up to so long; boards go on side by side meanwhile
 _OF_PROCESS: Final = {
-    kind.code for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS, Line.ERASED, Line.JOURNAL_ERASED)
+    kind.code
+    for kind in (Line.ERROR, Line.CRASH, Line.SLOW, Line.WAITS, Line.ERASED, Line.JOURNAL_ERASED, Line.SHORTAGE)
 }
 _AEAD: Final = Line.AEAD.code
 PAUSE: Final = Line.PAUSE.pack()
@@ -54,6 +56,7 @@ class Board:
     # A timed board counts its erases over all starts: by the sector of flash.bin, and in all for the journal's ring.
     erases: Counter[int] = field(default_factory=Counter)
     journal_erases: int = 0
+    shortages: list[Shortage] = field(default_factory=list)  # The first of each start, if it had any.
 
     def say(self, messages: Sequence[Message]) -> None:
         """Write to its line; if its program has ended, `hear` says so."""
@@ -100,6 +103,10 @@ class Board:
             self.erases.update(Line.ERASED.unpack(data))
         elif kind == Line.JOURNAL_ERASED.code:
             self.journal_erases += 1
+        elif kind == Line.SHORTAGE.code and data:
+            self.shortages.append(Shortage.unpack(data))
+        elif kind == Line.SHORTAGE.code:
+            self.shortages.pop()
         else:
             self.waiting_since_ms.update(Line.WAITS.unpack(data))
 

@@ -29,6 +29,7 @@ from gossamer.fleet._traces.trace import Trace
 from gossamer.fleet._twin.board_process import PAUSE, STEP_MS, Board, Message
 from gossamer.fleet._twin.devices.setup import DEVICE_FILE
 from gossamer.fleet._twin.energy import Meter
+from gossamer.fleet._twin.heap import HeapRoom
 from gossamer.fleet._twin.missing_names import build_remedy
 from gossamer.fleet._twin.outputs import shares_outputs
 from gossamer.fleet._twin.radio.espnow import RadioModel, loses_packet
@@ -36,7 +37,7 @@ from gossamer.fleet._twin.radio.traffic import Work, is_data_broadcast, is_on_ai
 from gossamer.link.lines import NodeLog
 from gossamer.native import FAST, FIRMWARE, BuildError, executable
 from gossamer.native._build import core_with_fast_digests, fleet_sources
-from gossamer.native._flags import LINE_TABLES
+from gossamer.native._flags import COUNTED_HEAP, LINE_TABLES
 from gossamer.native._units import tuning_flags
 from gossamer.spec.constants import COORDINATOR, DATA_TYPE_MIN, Learner, MessageType, Note
 from gossamer.spec.wire import Header
@@ -107,7 +108,7 @@ def build_board(
     parts = [*fleet_sources(), *(FIRMWARE / "port/pc").glob("*.c")]
     sources = [*core_with_fast_digests(), *sorted(parts), FIRMWARE / "port/bare/gs_flash.c", _IDF / "gs_identity.c"]
     sources += own
-    flags = [*FAST, *app_flags(app, kind), *LINE_TABLES, *(() if image is None else tuning_flags(image))]
+    flags = [*FAST, *app_flags(app, kind), *LINE_TABLES, *COUNTED_HEAP, *(() if image is None else tuning_flags(image))]
     if any(_THREAD_LOCAL.search(file.read_bytes()) for file in (*own, *own[0].parent.glob("*.h"))):
         sources.append(FIRMWARE / "port/pc/threads/gs_threads.c")
     if takes_releases:
@@ -170,6 +171,7 @@ class Air:
         self.packet_loss = 0.0  # The probability that a board misses one ESP-NOW packet of another.
         self.broadcast_loss: float | None = None  # The same for a broadcast, if it differs.
         self.measured: Measurements | None = None  # It replaces the modelled times of the boards' flash and training.
+        self.heap: HeapRoom | None = None  # Without it, the applications' allocations have no limit.
         self.meters: Sequence[Meter] = ()  # by board, if its energy is modelled
         self.replies: Callable[[int], Iterable[tuple[int, bytes]]] = lambda ms: ()
         self.after_step: Callable[[int], None] = lambda ms: None
@@ -217,6 +219,8 @@ class Air:
         start = board.starts << 16 | board.number
         cwd, folder = system.reach(board.folder)
         command = [str(self._program), folder, str(start), str(self.ms)]
+        if self.heap is not None:
+            command += ["heap", *(f"{figure:d}" for figure in self.heap)]
         if self.measured is not None:
             training_permille = round(1000 * (self.measured.cycle_ratio("training") or 1))
             command += map(str, ("measured", *FlashTimes.of(self.measured), training_permille))

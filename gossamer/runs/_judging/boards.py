@@ -23,9 +23,8 @@ _SUBJECTS: Final = {
     "battery": "batteries",
     "firmware": "settings that the firmware lacks",
     "draft": "classes that run only as Python",
-    "stack": "the application's stacks",
-    "pin": "its pins",
 }
+_OF_EXPERIMENTS: Final = tuple(_SUBJECTS[name] for name in OF_EXPERIMENTS)
 
 
 class UnfitError(GossamerError):
@@ -37,11 +36,11 @@ class UnfitError(GossamerError):
 
 
 def board_checks(
-    obstacles: Sequence[Obstacle], accepted: Sequence[str] | None, checked: Sequence[str] = OF_EXPERIMENTS
+    obstacles: Sequence[Obstacle], accepted: Sequence[str] | None, checked: Sequence[str] = _OF_EXPERIMENTS
 ) -> list[Check]:
-    """Return a check for each finding, or else a passed one that lists the kinds of finding that were `checked`."""
+    """Return a check for each finding, or else a passed one that lists what was `checked`."""
     checks = [_check(obstacle, obstacle.name in (accepted or ())) for obstacle in obstacles]
-    subjects = ", ".join(_SUBJECTS[name] for name in checked)
+    subjects = ", ".join(checked)
     return checks or [Check(_FLAG, True, f"nothing was found that boards cannot do; checked: {subjects}")]
 
 

@@ -6,10 +6,13 @@ import pytest
 
 from gossamer.fleet._config.fleet import load_fleet
 from gossamer.fleet._firmware.application.checks import Application
+from gossamer.fleet._firmware.application.pins import PinWatch
 from gossamer.fleet._firmware.application.program import Entry, Program, Variable
 from gossamer.fleet._firmware.application.sketches import sketches_in
 from gossamer.fleet._firmware.application.static_data import data_obstacles
 from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet._protocol.board_events import Event
+from gossamer.fleet._protocol.messages import Line
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.fleet._weights.starting import image_of
 from tests.messages import mentions
@@ -143,9 +146,9 @@ def test_data_is_held_to_what_the_fleet_leaves(tmp_path, monkeypatch):
     assert found(far, SPIRAM="y") == [("ram", 300_000, 192_000)]
     assert found(far, SPIRAM="y", SPIRAM_ALLOW_BSS_SEG_EXTERNAL_MEMORY="y") == []
     table = Variable("table", "a.c", 500_000, is_constant=True)
-    assert found(table) == [("flash", 500_000, 460_000)]
-    assert found(table._replace(size_bytes=460_000)) == found(table, is_sketch=True) == []
-    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 460_000))
+    assert found(table) == [("flash", 500_000, 450_000)]
+    assert found(table._replace(size_bytes=450_000)) == found(table, is_sketch=True) == []
+    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 450_000))
     assert found(full, table) == [("ram", free, free - 100), ("flash", 500_000, 0)]
 
 
@@ -186,3 +189,111 @@ void setup() {
   digitalRead(spare[0]); digitalRead(inputs[moving]);
 }"""
     assert sorted(pins(read(tmp_path, {"mine.ino": sketch}))) == [23, 28, 29, 30, 31, 32]
+
+
+DEVKIT = 'board = "esp32-s3-devkitc-1"\n'  # Its sensor is on GPIO 8 and 9.
+IDF_HEAD = '#include "driver/i2c_master.h"\n#include "driver/gpio.h"\n'
+OWN_BUS = "i2c_new_master_bus(&(i2c_master_bus_config_t){.sda_io_num = 5, .scl_io_num = 6}, 0);"
+COMPUTED_BUS = "volatile int first; i2c_new_master_bus(&(i2c_master_bus_config_t){.sda_io_num = first}, 0);"
+
+
+def with_main(folder, body, more=DEVKIT):
+    return read(folder, {"main/main.c": f"{IDF_HEAD}void app_main(void) {{ {body} }}"}, more)
+
+
+@pytest.mark.parametrize(
+    ("body", "more", "wrong"),
+    [
+        (f"{OWN_BUS} gpio_set_level(6, 1); gpio_set_level(8, 1);", DEVKIT, [6]),
+        (f"{OWN_BUS} gpio_config(&(gpio_config_t){{.pin_bit_mask = 3 << 4}});", "", [5]),
+        (f"{OWN_BUS} gpio_pullup_en(5); gpio_get_level(6); gpio_reset_pin(6);", DEVKIT, []),
+        (f"gpio_set_direction(6, GPIO_MODE_OUTPUT_OD); gpio_set_level(6, 0); {OWN_BUS}", DEVKIT, []),
+        (f"gpio_set_direction(4, GPIO_MODE_OUTPUT_OD); gpio_set_level(6, 0); {OWN_BUS}", DEVKIT, [6]),
+        (f"{COMPUTED_BUS} gpio_set_level(9, 0);", DEVKIT, [9]),
+        ("gpio_set_level(9, 0);", DEVKIT, []),
+        ("gpio_set_level(18, 0);", 'board = "esp32-s3-box-3"\n', [18]),
+        ("struct { int clk, din; } pdm = {.clk = 42, .din = 41}; gpio_set_level(41, 0);", "", [41]),
+    ],
+)
+def test_the_pins_of_the_sensors_bus_serve_nothing_else(tmp_path, body, more, wrong):
+    assert pins(with_main(tmp_path, body, more)) == pins(with_main(tmp_path, body, more)) == wrong
+
+
+@pytest.mark.parametrize(
+    ("sketch", "wrong"),
+    [
+        ("void setup() { Wire.begin(5, 6); pinMode(5, OUTPUT); pinMode(6, INPUT_PULLUP); tone(8, 440); }", [5]),
+        ("#include <Wire.h>\nvoid loop() { analogRead(8); digitalRead(9); }", [8]),
+        ("void loop() { analogRead(8); }", []),
+        ("void loop() { pinMode(39, INPUT); analogRead(39); analogRead(39); analogReadMilliVolts(21); }", [39, 21]),
+        ("void loop() { analogRead(0); analogRead(1); analogRead(18); analogWrite(39, 1); analogRead(A0); }", [0]),
+    ],
+)
+def test_a_sketch_keeps_off_its_bus_and_reads_voltages_where_there_is_an_adc(tmp_path, sketch, wrong):
+    assert pins(read(tmp_path, {"mine.ino": sketch}, DEVKIT)) == wrong
+
+
+def test_a_pin_without_an_adc_gets_the_free_ones_that_have_one(tmp_path):
+    (found,) = read(tmp_path, {"mine.ino": "void loop() { Wire.begin(5, 6); analogRead(39); }"}, DEVKIT).obstacles()
+    assert "has no ADC" in found.message and found.message.endswith("such as 1, 2, 4, 7, 10")
+
+
+@pytest.mark.parametrize(
+    ("levels", "is_wrong"),
+    [({0: False}, True), ({5: False, 16: True}, True), ({5: False, 15: True, 900: True}, False)],
+)
+def test_a_run_shows_a_line_of_the_bus_that_is_held_low(tmp_path, levels, is_wrong):
+    watch = PinWatch()
+    for ms, is_high in levels.items():
+        watch.see(Event(1, Line.GPIO, ms, (6, True, is_high)))
+    watch.see(Event(0, Line.GPIO, 0, (5, False, False)))
+    watch.see(Event(0, Line.GPIO, 0, (4, True, False)))
+    found = with_main(tmp_path, f"gpio_set_direction(6, GPIO_MODE_OUTPUT_OD); {OWN_BUS}").obstacles_in_run(watch)
+    assert [mentions(one.message, "board 1", "GPIO 6", "scl_io_num") for one in found] == [True] * is_wrong
+
+
+def test_the_allocations_of_a_sketch_are_read_where_their_size_is_constant(tmp_path):
+    sketch = """#define ROWS 100
+struct Sample { float xyz[3]; short label; };
+float *history, *rows[8];
+void setup() {
+  history = (float *)malloc(ROWS * sizeof *history);
+  history = static_cast<float *>(realloc(history, 2 * ROWS * sizeof(history[0])));
+  auto *samples = new (std::nothrow) Sample[ROWS];
+  int16_t *sound = (int16_t *)calloc(ROWS, sizeof(int16_t));
+  for (int i = 0; i < 8; i++) rows[i] = new float[ROWS];
+  void *far = heap_caps_malloc(1 << 20, MALLOC_CAP_SPIRAM | MALLOC_CAP_8BIT), *picture = ps_malloc(5000);
+  void *computed = malloc(Serial.read()), *pooled = pool.malloc(9000);
+  char *text = new char[300], *line = (char *)malloc(70);
+  delete[] text; free(line);
+  use(new unsigned long[2][5]);
+}"""
+    (program,) = read(tmp_path, {"mine.ino": sketch}).programs
+    sizes = {"history": 800, "samples": 1600, "sound": 200, "rows": 3200, "far": 1_048_576, "picture": 5000}
+    assert {one.name: one.size_bytes for one in program.allocations} == sizes | {"text": 300, "the allocation": 40}
+    assert [one.place for one in program.allocations if one.is_external] == ["mine.ino:10"] * 2
+
+
+@pytest.mark.long
+def test_allocations_have_what_the_fleet_and_the_static_data_leave(tmp_path):
+    def room(options="", more=""):
+        files = {"main/main.c": "char data[3000]; void app_main(void) { data[1] = 1; }", "sdkconfig.defaults": options}
+        return read(tmp_path, files, more).heap_room(image)[:3]
+
+    def needs(call, more=""):
+        application = read(tmp_path, {"mine.ino": f"void setup() {{ use({call}); }}"}, more)
+        return [(one.name, one.needed) for one in application.obstacles_beside(image)]
+
+    image = image_of(read(tmp_path, {}).fleet, {})
+    fleet_bytes = board_sizes(image)[0]
+    xiao, enabled = 'board = "xiao-esp32s3-sense"\n', "CONFIG_SPIRAM=y\n"
+    two_mb, eight_mb = 1_966_080 - fleet_bytes, 7_864_320 - fleet_bytes
+    assert room() == room(more=xiao) == (189_000 - fleet_bytes, 0, True)
+    assert room(enabled) == room(enabled, DEVKIT) == room(more='[[boards]]\nmodule = "n8r2"') == (189_000, two_mb, True)
+    assert room(enabled, xiao) == room(f"{enabled}CONFIG_SPIRAM_MODE_OCT=y") == (189_000, eight_mb, True)
+    assert room(f"{enabled}CONFIG_SPIRAM_USE_CAPS_ALLOC=y") == (189_000, two_mb, False)
+    free = 192_000 - fleet_bytes
+    assert needs(f"malloc({free})") == [] and needs(f"malloc({free + 1})") == [("ram", free + 1)]
+    assert needs("new float[100000]", xiao) == needs("ps_malloc(400000)") == []
+    assert needs("ps_malloc(400000)", 'board = { name = "mine", module = "n8" }') == [("ram", 400_000)]
+    assert needs("ps_malloc(9000000)", xiao) == [("ram", 9_000_000)]

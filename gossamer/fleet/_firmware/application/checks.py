@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,12 +13,14 @@ from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.sdkconfig import project_settings
 from gossamer.fleet._firmware.application.compiled import read_compiled
-from gossamer.fleet._firmware.application.pins import pin_obstacles
+from gossamer.fleet._firmware.application.heap import heap_room, sketch_obstacles
+from gossamer.fleet._firmware.application.pins import PinWatch, pin_obstacles
 from gossamer.fleet._firmware.application.program import Program
 from gossamer.fleet._firmware.application.sketches import read_sketch, sketches_in
 from gossamer.fleet._firmware.application.stacks import overflows
 from gossamer.fleet._firmware.application.static_data import data_obstacles
 from gossamer.fleet._twin.boards import app_flags, app_sources
+from gossamer.fleet._twin.heap import HeapRoom
 from gossamer.fleet._weights.recorded_lessons import IDLE_APP
 from gossamer.native import BuildError
 
@@ -26,6 +28,8 @@ _UNKNOWN: Final = (
     "the application's stacks, static data and pins were not checked; that needs gcc or clang, and an application "
     "that builds for this PC"
 )
+_OF_PINS: Final = "pins (reserved by the chip or for the sensor's bus)"
+_OF_SKETCH_PINS: Final = "constant pins (reserved by the chip or for the sensor's bus, or without an ADC)"
 
 
 @dataclass(frozen=True)
@@ -57,14 +61,38 @@ class Application:
         if self.programs is None:
             return [Obstacle("stack", _UNKNOWN)]
         found = [overflow for program in self.programs for overflow in overflows(program, self.settings)]
-        return [*found, *pin_obstacles(self.fleet, [use for program in self.programs for use in program.pins])]
+        return found + [
+            wrong for program in self.programs for wrong in pin_obstacles(self.fleet, program, program.pins)
+        ]
+
+    def obstacles_in_run(self, pins: PinWatch) -> list[Obstacle]:
+        """Return the findings about the pins that running boards have used."""
+        return list(pin_obstacles(self.fleet, self._compiled or Program([], []), pins.uses()))
+
+    @property
+    def _compiled(self) -> Program | None:
+        return next((program for program in self.programs or () if not program.is_sketch), None)
+
+    def heap_room(self, image: bytes) -> HeapRoom | None:
+        """Return the room for the allocations of an application in C, or None without one. Raises BuildError."""
+        return None if self._compiled is None else heap_room(self.fleet, image, self._compiled, self.settings)
+
+    def subjects(self, *, counts_heap: bool) -> list[str]:
+        """Name what the checks cover. With `counts_heap`, a run has counted the allocations."""
+        if not self.programs:
+            return []
+        if self._compiled is None:
+            return ["the sketch's static data", "allocations of constant size", "stacks", _OF_SKETCH_PINS]
+        heap = ["allocations in this run"] if counts_heap else []
+        return ["the application's static data", *heap, "stacks", _OF_PINS]
 
     def obstacles_beside(self, image: bytes) -> list[Obstacle]:
         """Return the findings about the memory that the fleet's image leaves."""
         with suppress(BuildError):  # Without a compiler, no board can be built either.
-            return [
-                found
-                for program in self.programs or ()
-                for found in data_obstacles(self.fleet, image, program, self.settings)
-            ]
+            return [found for program in self.programs or () for found in self._of_memory(image, program)]
         return []
+
+    def _of_memory(self, image: bytes, program: Program) -> Iterator[Obstacle]:
+        yield from data_obstacles(self.fleet, image, program, self.settings)
+        if program.allocations:
+            yield from sketch_obstacles(program, heap_room(self.fleet, image, program, self.settings))

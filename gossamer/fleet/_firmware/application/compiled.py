@@ -8,7 +8,7 @@ import re
 import subprocess
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from pathlib import Path
 from typing import Final
 
@@ -51,14 +51,15 @@ def read_compiled(sources: Sequence[Path], flags: Sequence[str]) -> Program | No
     compiler, inputs = find_compiler(), Inputs(flags, ())
     recipe = (__version__, *compiler.command, *_FLAGS, *inputs.flags, *map(inputs.digest, sources))
     digest = hashlib.sha256("\0".join(recipe).encode()).hexdigest()
-    kept = make_cache_folder(BuildError) / f"{digest[:24]}-frames.json"
+    kept = make_cache_folder(BuildError) / f"{digest[:24]}-program.json"
     if reuse(kept):
-        functions, entries, variables, pins, _ = json.loads(kept.read_bytes())
+        functions, entries, variables, pins, *_, has_i2c = json.loads(kept.read_bytes())
         return Program(
             [Function(name, file, line, size, tuple(calls)) for name, file, line, size, calls in functions],
             [Entry(*row) for row in entries],
             [Variable(*row) for row in variables],
             [PinUse(*row) for row in pins],
+            has_i2c=has_i2c,
         )
     try:
         program = _read(compiler, [*_FLAGS, *flags], sources)
@@ -89,7 +90,7 @@ def _read(compiler: Compiler, flags: Sequence[str], sources: Sequence[Path]) -> 
             program.pins.extend(constant_pins(code, file, constants, is_sketch=False))
         codes += own.values()
     program.variables.extend(in_use(variables, codes))
-    return program
+    return replace(program, has_i2c=any("i2c_new_master_bus" in function.calls for function in program.functions))
 
 
 def _on_chip(declared: Sequence[Variable], assembly: str, file: str) -> list[Variable]:

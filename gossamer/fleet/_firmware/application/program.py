@@ -8,7 +8,7 @@ import operator
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 _NOT_CODE: Final = re.compile(r"""//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.DOTALL)
 TYPE_BYTES: Final = {  # On the chip.
@@ -42,6 +42,9 @@ _OPERATORS: Final = {
 }
 _SUFFIX: Final = re.compile(r"\b(\d+|0[xX][\da-fA-F]+)[uUlL]+\b")
 _FUNCTION: Final = re.compile(r"(?:\(\s*\w+\s*\))?[\s&]*(\w+)")  # An argument, perhaps with a cast.
+
+# A `passive` use only reads the pin or sets its resistors. One that is `held low` was seen in a run.
+PinRole = Literal["i2c", "bus", "analog", "passive", "open drain", "held low", "other"]
 
 
 @dataclass(frozen=True)
@@ -79,10 +82,11 @@ class Variable(NamedTuple):
 
 
 class PinUse(NamedTuple):
-    """A pin, and who uses it."""
+    """A pin, who uses it, and how."""
 
     pin: int
     place: str
+    role: PinRole = "other"
 
 
 @dataclass(frozen=True)
@@ -94,6 +98,8 @@ class Program:
     variables: list[Variable] = field(default_factory=list)
     pins: list[PinUse] = field(default_factory=list)
     is_sketch: bool = False
+    allocations: list[Variable] = field(default_factory=list)  # Those of a sketch that have a constant size.
+    has_i2c: bool = False
 
 
 def code_of(text: str) -> str:

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
+from gossamer.fleet._firmware.application.allocations import constant_allocations
 from gossamer.fleet._firmware.application.declarations import in_use, static_variables
 from gossamer.fleet._firmware.application.pins import constant_pins
 from gossamer.fleet._firmware.application.program import (
@@ -102,7 +103,9 @@ def read_sketch(files: list[Path], macros: Mapping[str, int]) -> Program:
     resized = re.search(r"\bSET_LOOP_TASK_STACK_SIZE\s*\((.*)\)", whole)
     variables = in_use(static_variables(codes, constants), codes.values())
     constants |= {f"sizeof_{variable.name}": variable.size_bytes for variable in variables}
-    program = Program([], [], variables, is_sketch=True)
+    has_i2c = any(b"Wire" in file.read_bytes() for file in files)  # Its #include counts too, since libraries use it.
+    program = Program([], [], variables, is_sketch=True, has_i2c=has_i2c)
+    program.allocations.extend(constant_allocations(codes, constants))
     for file, code in codes.items():
         program.functions.extend(_functions(code, file, constants))
         program.entries.extend(own_tasks(code, file, constants))

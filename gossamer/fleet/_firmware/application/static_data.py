@@ -26,22 +26,11 @@ def data_obstacles(fleet: Fleet, image: bytes, program: Program, settings: Mappi
 
     A fleet that does not fit by itself is left to `check_fit`. Raises BuildError.
     """
-    arena_bytes, backbone_bytes = check_backbone(fleet)
-    has_psram = settings.get("SPIRAM") == "y"
-    may_be_external = program.is_sketch or (has_psram and settings.get(_EXTERNAL_OPTION) == "y")
-    inside = [one for one in program.variables if not one.is_constant and not (one.is_external and may_be_external)]
-    inside += [
-        Variable(f"the stack of {entry.function}", entry.file, entry.stack_bytes)
-        for entry in program.entries
-        if entry.stack_bytes and entry.task == "own"
-    ]
-    if (own_bytes := _sum(inside)) > _STARTER_BYTES:
-        block_bytes = wifi_block_bytes if fleet.own.front.picture is None else camera_block_bytes
-        free_bytes = block_bytes(fleet.own.trial.measured) - arena_bytes
-        free_bytes -= 0 if has_psram else _internal_heap_bytes(fleet, image)
-        if own_bytes > (free_bytes := max(free_bytes, 0) + _STARTER_BYTES):
-            fix = "make it smaller, make it const if it never changes, or allocate it in the PSRAM of a board with one"
-            yield _excess("ram", "static data and tasks", "RAM", inside, free_bytes, fix)
+    inside = internal_variables(program, settings)
+    own_bytes = total_bytes(inside)
+    if own_bytes > _STARTER_BYTES and own_bytes > (free_bytes := internal_room_bytes(fleet, image, settings)):
+        fix = "make it smaller, make it const if it never changes, or allocate it in the PSRAM of a board with one"
+        yield _excess("ram", "static data and tasks", "RAM", inside, free_bytes, fix)
 
     constants = [variable for variable in program.variables if variable.is_constant]
     free_bytes = _SKETCH_FLASH_BYTES
@@ -49,10 +38,30 @@ def data_obstacles(fleet: Fleet, image: bytes, program: Program, settings: Mappi
         free_bytes = backbone_room_bytes(
             fleet.kind, at_broker=is_at_broker(fleet.path.parent), has_camera=fleet.own.sense == "camera"
         )
-    free_bytes -= backbone_bytes + rules_memory(fleet.rules, fleet.own.peers_max).table_bytes
-    if _sum(constants) > free_bytes >= 0:
+    free_bytes -= check_backbone(fleet)[1] + rules_memory(fleet.rules, fleet.own.peers_max).table_bytes
+    if total_bytes(constants) > free_bytes >= 0:
         fix = "make it smaller, or keep it outside the program's partition"
         yield _excess("flash", "constants", "flash", constants, free_bytes, fix)
+
+
+def internal_variables(program: Program, settings: Mapping[str, str]) -> list[Variable]:
+    """Return the static data and the tasks' stacks that lie in the internal RAM."""
+    may_be_external = program.is_sketch or settings.get("SPIRAM") == settings.get(_EXTERNAL_OPTION) == "y"
+    inside = [one for one in program.variables if not one.is_constant and not (one.is_external and may_be_external)]
+    return inside + [
+        Variable(f"the stack of {entry.function}", entry.file, entry.stack_bytes)
+        for entry in program.entries
+        if entry.stack_bytes and entry.task == "own"
+    ]
+
+
+def internal_room_bytes(fleet: Fleet, image: bytes, settings: Mapping[str, str]) -> int:
+    """Return the internal RAM that Wi-Fi and the fleet leave for the application. Raises BuildError."""
+    block_bytes = wifi_block_bytes if fleet.own.front.picture is None else camera_block_bytes
+    free_bytes = block_bytes(fleet.own.trial.measured) - check_backbone(fleet)[0]
+    if settings.get("SPIRAM") != "y":
+        free_bytes -= _internal_heap_bytes(fleet, image)
+    return max(free_bytes, 0) + _STARTER_BYTES
 
 
 def _internal_heap_bytes(fleet: Fleet, image: bytes) -> int:
@@ -64,14 +73,16 @@ def _internal_heap_bytes(fleet: Fleet, image: bytes) -> int:
     return max((board_sizes(image, board)[0] for board in inside), default=0)
 
 
-def _sum(variables: Sequence[Variable]) -> int:
+def total_bytes(variables: Sequence[Variable]) -> int:
+    """Return the size of some variables together."""
     return sum(variable.size_bytes for variable in variables)
 
 
 def _excess(name: str, parts: str, memory: str, variables: Sequence[Variable], free_bytes: int, fix: str) -> Obstacle:
     largest = max(variables, key=attrgetter("size_bytes"))
     what = (
-        f"{largest.place}: the application's {parts} need {_sum(variables):,} bytes of {memory}, but beside Wi-Fi and "
-        f"the fleet a board has about {free_bytes:,} free; {largest.name} takes {largest.size_bytes:,}, so {fix}"
+        f"{largest.place}: the application's {parts} need {total_bytes(variables):,} bytes of {memory}, but beside "
+        f"Wi-Fi and the fleet a board has about {free_bytes:,} free; {largest.name} takes {largest.size_bytes:,}, "
+        f"so {fix}"
     )
-    return Obstacle(name, what, _sum(variables), free_bytes)
+    return Obstacle(name, what, total_bytes(variables), free_bytes)
