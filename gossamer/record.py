@@ -43,7 +43,7 @@ from gossamer._results.classes import ClassScores
 from gossamer._results.corrections import REVISION
 from gossamer._results.drafts import RoundWeights
 from gossamer._results.longer import is_longer
-from gossamer._results.own_files import COPIES, REPORT, has_record, is_free, rule_copies
+from gossamer._results.own_files import COPIES, REPORT, has_record, is_free, remove_partial_files, rule_copies
 from gossamer._results.recorded import (
     EVENTS,
     EXPERIMENT,
@@ -116,6 +116,7 @@ class Recorder:
         self._lock = lock
         self._reader: RunReader | None = None
         self._is_interrupted = False
+        remove_partial_files(folder)
         with _writing(folder / METRICS):
             self._metrics = (folder / METRICS).open("ab")
 

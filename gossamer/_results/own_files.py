@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,7 @@ from gossamer._results.recorded import (
     MODEL,
     RUN,
     STATE,
+    WEIGHTS,
     WORKLOAD,
     read_info,
     read_recorded_experiment,
@@ -51,6 +53,14 @@ def is_free(folder: Path) -> bool:
     metrics = folder / METRICS
     is_all_own = all(path.name in own and not path.is_symlink() for path in entries(folder))
     return is_all_own and not (metrics.exists() and metrics.stat().st_size)
+
+
+def remove_partial_files(folder: Path) -> None:
+    """Delete the unfinished files that killed writers have left in a run's folder. The caller holds its lock."""
+    left = [path for path, name in partial_files(folder).items() if name in _BEFORE_THE_FIRST_ROUND | {WEIGHTS}]
+    for path in *left, *partial_files(folder / STATE), *partial_files(folder / GIVEN):
+        with suppress(OSError):
+            path.unlink()
 
 
 def rule_copies(folder: Path) -> set[str]:

@@ -169,6 +169,16 @@ def test_resuming_starts_from_the_beginning_if_nothing_was_recorded(left, here, 
     assert "from the beginning" in "".join(capsys.readouterr())
 
 
+def test_resuming_removes_the_unfinished_files_of_a_killed_run(here, experiment):
+    loaded = load_experiment(experiment)
+    with Recorder.create(here, loaded, "sim", "numpy"):
+        before = everything(here).keys()
+    for name in ".7-1-run.json", ".7-2-weights.npy", "state/.7-3-numpy.npz", ".7-4-notes.txt":
+        Path(name).touch()
+    with Recorder.resume(here, loaded, "sim", "numpy"):
+        assert everything(here).keys() == before | {".7-4-notes.txt"}
+
+
 def test_resuming_does_not_start_among_the_users_files(here, experiment):
     Path("notes.txt").write_bytes(b"mine")
     assert main(["run", str(experiment), *SMALL, "--out=.", "--resume"]) == 2
