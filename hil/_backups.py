@@ -14,17 +14,25 @@ import threading
 import time
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._system import system
 from gossamer._util.flash_chip import SECTOR_BYTES
-from gossamer.errors import RunError
+from gossamer.errors import RunError, describe_os_error
+from gossamer.hil._cables import FLASH_BAUD, cable_log, logging_cables
+from gossamer.hil._messages import messenger
+from gossamer.hil._state import state_folder
 from gossamer.hil.bench import Port
-from gossamer.hil.flash import FLASH_BAUD, Told, flash_board, for_each, survey_board
+from gossamer.hil.flash import Told, flash_board, side_by_side, survey_board
 
 Region = tuple[int, int]  # The address and the size in bytes, both multiples of a sector.
+
+BACKING_UP: Final = "backing up"
+RESTORING: Final = "restoring"
+OnFault = Callable[[Port, str, RunError], None]  # It gets the board, one of those two steps, and the error.
 
 _RESTORE_TRIES: Final = 3
 _SAVED, _WRITTEN = "saved", "written"
@@ -70,47 +78,88 @@ def sectors_of(at: int, size_bytes: int) -> Region:
 
 
 @contextlib.contextmanager
-def borrowed(ports: Sequence[Port], regions: Sequence[Region], told: Told) -> Iterator[list[Borrowed]]:
+def borrowed(
+    ports: Sequence[Port], regions: Sequence[Region], told: Told, on_fault: OnFault | None = None
+) -> Iterator[list[Borrowed]]:
     """Back up regions of all boards, and restore them in the end. The caller has locked the boards.
 
-    SIGTERM and SIGHUP interrupt the work as Ctrl-C does, and no signal interrupts the restoring.
-    Raises RunError with a line for each board that failed, and OSError.
+    SIGTERM and SIGHUP interrupt the work as Ctrl-C does. Neither a signal nor a message can stop the restoring.
+    With `on_fault`, a board without a backup is left out, and one that is not restored does not cost the results.
+    Otherwise, or if the work itself fails, this raises RunError with a line for each such board.
     """
     boards: dict[Port, Borrowed] = {}
+    owed: dict[Port, str] = {}  # The MAC addresses of the boards that have a backup.
     interrupted = threading.Event()
+    can_interrupt = True
 
     def back_up(port: Port) -> None:
-        facts = _back_up(port, regions, told)
-        boards[port] = Borrowed(port, facts["mac"], facts["about"], facts["flash"], regions, told, interrupted)
+        facts = _back_up(port, regions, tell, owed)
+        boards[port] = Borrowed(port, facts["mac"], facts["about"], facts["flash"], regions, tell, interrupted)
 
     def interrupt(*_: object) -> None:
-        if not interrupted.is_set():  # A second signal must not cut short the way to the restoring.
+        nonlocal can_interrupt
+        if can_interrupt:  # A second signal must not cut short the way to the restoring.
+            can_interrupt = False
             interrupted.set()
             raise KeyboardInterrupt
 
-    with _handling_signals(interrupt):
+    log = cable_log()
+    report = None
+    with messenger() as post, logging_cables(replace(log, warn=partial(post, log.warn))), _handling_signals(interrupt):
+        tell = partial(post, told)
         try:
-            for_each(back_up, ports)
-            yield [boards[port] for port in ports]
+            try:
+                _report(_failures(back_up, ports), BACKING_UP, on_fault)
+                yield [boards[port] for port in ports if port in boards]
+                report = on_fault
+            finally:
+                can_interrupt = False  # A signal that comes before this line raises its error within the outer `try`.
         finally:
             with _handling_signals(signal.SIG_IGN):
-                for_each(lambda port: _restore(port, boards[port].mac, told), boards)
+                unrestored = _failures(lambda port: _restore(port, owed[port], tell), list(owed))
+            _report(unrestored, RESTORING, report)
 
 
-def _back_up(port: Port, regions: Sequence[Region], told: Told) -> dict[str, Any]:
+def _failures(work: Callable[[Port], None], ports: Sequence[Port]) -> dict[Port, RunError]:
+    """Work on all boards in parallel, and return the errors of those that failed."""
+    failures: dict[Port, RunError] = {}
+
+    def attempt(port: Port) -> None:
+        try:
+            work(port)
+        except RunError as error:
+            failures[port] = error
+        except OSError as error:
+            failures[port] = RunError(describe_os_error(error), str(port), "check the folder of the backups")
+
+    side_by_side(attempt, ports)
+    return {port: failures[port] for port in ports if port in failures}
+
+
+def _report(failures: Mapping[Port, RunError], step: str, on_fault: OnFault | None) -> None:
+    if on_fault is not None:
+        for port, error in failures.items():
+            on_fault(port, step, error)
+    elif failures:
+        raise RunError("\n".join(map(str, failures.values())))
+
+
+def _back_up(port: Port, regions: Sequence[Region], told: Told, owed: dict[Port, str]) -> dict[str, Any]:
+    """Save the regions, after restoring any older backup. The board is in `owed` while it has a backup to get back."""
     told(port, "backing up the flash")
     facts, contents = survey_board(port, regions)
     mac = facts["mac"]
-    if _finish_interrupted(port, mac, told):
+    if _finish_interrupted(port, mac, told, owed):
         facts, contents = survey_board(port, regions, mac)
     folder = backup_folder(mac)
-    partial = folder.with_suffix(".partial")
-    shutil.rmtree(partial, ignore_errors=True)
-    partial.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    partial.mkdir(mode=0o700)
+    unfinished = folder.with_suffix(".partial")
+    shutil.rmtree(unfinished, ignore_errors=True)
+    unfinished.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    unfinished.mkdir(mode=0o700)
     for (at, _), saved in zip(regions, contents, strict=True):
-        _write_durably(partial / f"{_SAVED}-{at:06x}", saved)
-    partial.rename(folder)
+        _write_durably(unfinished / f"{_SAVED}-{at:06x}", saved)
+    unfinished.rename(folder)
+    owed[port] = mac
     return facts
 
 
@@ -132,12 +181,12 @@ def _write_back(port: Port, mac: str, parts: Sequence[tuple[int, bytes]], folder
             told(port, error.what)
             if not tries_left:
                 hint = f"run `gossamer board list --check`, which first restores it from {folder}"
-                raise RunError(f"{error.what}; the board's flash has not been restored", error.where, hint) from error
+                raise RunError(f"the board's flash has not been restored: {error.what}", error.where, hint) from error
         else:
             return
 
 
-def _finish_interrupted(port: Port, mac: str, told: Told) -> bool:
+def _finish_interrupted(port: Port, mac: str, told: Told, owed: dict[Port, str]) -> bool:
     """Restore what an interrupted command has left of this board; return whether anything was written."""
     folder = backup_folder(mac)
     if not folder.is_dir():
@@ -150,7 +199,9 @@ def _finish_interrupted(port: Port, mac: str, told: Told) -> bool:
     now = _by_sector([(at, contents) for (at, _), contents in zip(saved, present, strict=True)])
     if _holds_our_program(now, _by_sector(saved), _by_sector(written)):
         told(port, "restoring the flash from an interrupted command")
+        owed[port] = mac  # If a signal ends this attempt, the command makes another before it exits.
         _restore(port, mac, told)
+        del owed[port]
         return True
     aside = folder.rename(folder.with_name(f"{folder.name}-{time.strftime('%Y%m%d-%H%M%S')}"))
     told(port, f"warning: it was flashed after an interrupted command, so its older backup stays unused in {aside}")
@@ -199,11 +250,6 @@ def _by_sector(parts: Sequence[tuple[int, bytes]]) -> dict[int, list[bytes]]:
         for offset in range(0, len(contents), SECTOR_BYTES):
             sectors.setdefault(at + offset, []).append(contents[offset : offset + SECTOR_BYTES])
     return sectors
-
-
-def state_folder() -> Path:
-    """Return the user's folder for what is known about boards."""
-    return Path(os.environ.get("XDG_STATE_HOME") or system.state_home()) / "gossamer"
 
 
 def _write_durably(path: Path, contents: bytes) -> None:

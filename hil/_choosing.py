@@ -16,7 +16,7 @@ from gossamer.errors import RunError
 from gossamer.hil._power import PowerSwitch
 from gossamer.hil._silent_ports import note_answer, was_silent
 from gossamer.hil.bench import VENDORS, Port, as_mac, likeliest_first
-from gossamer.hil.diagnosis import SILENT, is_board_fault
+from gossamer.hil.diagnosis import SILENT, LoaderError, is_board_fault
 from gossamer.hil.flash import side_by_side, survey_board
 from gossamer.hil.locks import Locks
 from gossamer.hil.place import assign
@@ -96,9 +96,9 @@ def choose_boards[Reading: HasMac](
 
 
 def free_boards(bench: UsbBench, say: Callable[[str], None]) -> tuple[list[Port], dict[Port, RunError]]:
-    """Lock all boards that are free and answer, each once. Also return the faults of ports that are surely boards.
+    """Lock all boards that are free and answer, each once. Also return the faults of named ports and of sure boards.
 
-    Raises RunError if there is no board, or a named one fails.
+    Raises RunError if there is no board, neither a good nor a faulty one.
     """
 
     def examine(port: Port) -> str | RunError:
@@ -114,17 +114,25 @@ def free_boards(bench: UsbBench, say: Callable[[str], None]) -> tuple[list[Port]
             return error
         return mac
 
+    missing = bench.missing_paths()
     ports = likeliest_first(bench.ports())
     found: dict[Port, str | RunError] = {}
     # The chips' own ports go first and apart, since a board with two cables cannot answer at both.
     for group in ([port for port in ports if port.mac], [port for port in ports if not port.mac]):
         found |= zip(group, side_by_side(examine, group), strict=True)
     refusals = {port: error for port, error in found.items() if isinstance(error, RunError)}
-    if refusals and (bench.has_named_ports or len(refusals) == len(found)):
-        raise RunError("\n".join(map(str, refusals.values())))
     if not found:
         raise RunError("no board is connected", None, "plug one in, or name its port with --port")
-    faults = {port: error for port, error in refusals.items() if port.vendor == VENDORS[0] and is_board_fault(error)}
+    faults = {
+        port: error
+        for port, error in refusals.items()
+        if (port.vendor == VENDORS[0] or isinstance(error, LoaderError)) and is_board_fault(error)
+    }
+    if len(refusals) == len(found) and not faults:
+        raise RunError("\n".join(map(str, refusals.values())))
+    if bench.has_named_ports:
+        hint = "plug the board in; `gossamer board list` shows the ports"
+        faults = refusals | {Port(path): RunError("it does not exist", path, hint) for path in missing}
     for port, error in refusals.items():
         if port not in faults:
             say(f"note: {port} is not used: {error.what}; {error.mend}")

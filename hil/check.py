@@ -23,7 +23,7 @@ from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES,
 from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
 from gossamer.hil._backups import Borrowed, borrowed, sectors_of
-from gossamer.hil.bench import Port
+from gossamer.hil.bench import Port, as_mac
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import Told, side_by_side
 from gossamer.hil.stream import GREETING, SerialStream, gather
@@ -61,15 +61,23 @@ class Findings:
 
     lines: list[tuple[str, str]] = field(default_factory=list)
     faults: int = 0
+    warnings: list[str] = field(default_factory=list)
+
+    def add_fault(self, name: str, error: RunError | OSError) -> None:
+        """Note a failure, with its hint if it has one."""
+        if isinstance(error, RunError):
+            text = str(RunError(error.what, None, error.mend))
+        else:
+            text = error.strerror or str(error)
+        self.lines.append((name, f"FAULT: {text}"))
+        self.faults += 1
 
     def add(self, name: str, find: Callable[[], str]) -> None:
         """Find something out; a failure is a finding, too."""
         try:
             self.lines.append((name, find()))
         except (RunError, OSError) as error:
-            what = error.what if isinstance(error, RunError) else error.strerror or str(error)
-            self.lines.append((name, f"FAULT: {what}"))
-            self.faults += 1
+            self.add_fault(name, error)
 
 
 @dataclass(frozen=True)
@@ -93,20 +101,24 @@ class Programs:
 
 
 def _check_boards(bench: Bench, ports: Sequence[Port], told: Told) -> list[Findings]:
-    """Check boards side by side. One that cannot be flashed has a fault. Raises RunError for a backup that fails."""
+    """Check boards side by side. Whatever fails on one, including its backup or its restoring, is its fault."""
+    found = {port: Findings() for port in ports}
+    if not ports:
+        return []
     with tempfile.TemporaryDirectory(prefix="gossamer-check-") as made:
         programs = write_programs(Path(made))
-        with borrowed(ports, programs.regions, told) as boards:
+        with borrowed(ports, programs.regions, told, lambda port, *fault: found[port].add_fault(*fault)) as boards:
             by_port = {lent.port: lent for lent in boards}
 
-            def check(port: Port) -> Findings:
-                lent = by_port[port]
+            def check(port: Port) -> None:
+                found[port].lines += _facts(by_port[port])
                 try:
-                    return examine(_subject(bench, lent), programs, _facts(lent))
-                except RunError as error:
-                    return Findings([*_facts(lent), ("flashing", f"FAULT: {error.what}; {error.mend}")], 1)
+                    examine(_subject(bench, by_port[port]), programs, found[port])
+                except (RunError, OSError) as error:
+                    found[port].add_fault("flashing", error)
 
-            return side_by_side(check, ports)
+            side_by_side(check, by_port)
+    return list(found.values())
 
 
 def _subject(bench: Bench, lent: Borrowed) -> Subject:
@@ -138,9 +150,8 @@ def write_programs(folder: Path) -> Programs:
     return Programs(tests, measures, regions)
 
 
-def examine(board: Subject, programs: Programs, known: Sequence[tuple[str, str]]) -> Findings:
-    """Run the programs, and add what they find to what is known. Raises RunError: one cannot be flashed."""
-    found = Findings(list(known))
+def examine(board: Subject, programs: Programs, found: Findings) -> None:
+    """Run the programs, and add what they find. Raises RunError if one cannot be flashed."""
     for mhz in CLOCKS_MHZ:
         board.load(programs.tests[mhz])
         found.add(f"arithmetic, {mhz} MHz", lambda: _arithmetic(board))
@@ -150,7 +161,6 @@ def examine(board: Subject, programs: Programs, known: Sequence[tuple[str, str]]
     _measure(found, board)
     board.told(f"cutting {CUTS} checkpoints short")
     found.add("checkpoints", lambda: _cuts(board))
-    return found
 
 
 def _program(image: Image, folder: Path) -> Path:
@@ -160,7 +170,7 @@ def _program(image: Image, folder: Path) -> Path:
 
 
 def _kind(port: Port) -> str:
-    return "USB-Serial-JTAG" if port.mac and port.serial else "a bridge to UART0, or unknown"
+    return "USB-Serial-JTAG" if as_mac(port.serial) else "a bridge to UART0, or unknown"
 
 
 class Talk:
@@ -229,6 +239,13 @@ class Talk:
         if first != name:
             raise RunError(f"it says: {readable(said)}", self._where)
         return words
+
+    def ask_numbers(self, command: bytes, name: str, count: int, time_s: float = _ANSWER_S) -> list[int]:
+        """Do `ask` for an answer that consists of so many numbers. Raises RunError."""
+        words = self.ask(command, name, time_s)
+        if len(words) != count or not all(re.fullmatch(r"-?\d+", word) for word in words):
+            raise RunError("data from the board arrives corrupted", self._where)
+        return [int(word) for word in words]
 
 
 # --- what is found out -----------------------------------------------------------------------------------------------
@@ -310,8 +327,7 @@ def _to_board(talk: Talk) -> str:
     data = random.Random(1).randbytes(LINE_BYTES)
     began_s = time.monotonic()
     talk.send(b"r" + data)
-    (crc,) = talk.ask(b"", "taken", _LONG_S)
-    if int(crc) != zlib.crc32(data):
+    if talk.ask_numbers(b"", "taken", 1, _LONG_S)[0] != zlib.crc32(data):
         raise RunError("data for the board arrives corrupted", "line")
     return _rate(1000 * (time.monotonic() - began_s), LINE_BYTES)
 
@@ -322,7 +338,7 @@ def _cuts(board: Subject) -> str:
     last = 0
     for cut in range(CUTS + 1):
         with contextlib.closing(Talk(board)) as talk:
-            kept = sorted(int(number) for number in talk.ask(b"k", "kept"))
+            kept = sorted(talk.ask_numbers(b"k", "kept", 2))
             if last and (kept[1] < last or kept[0] != kept[1] - 1):
                 raise RunError(
                     f"it wrote checkpoints up to {last}, but has {kept[0]} and {kept[1]} after reset {cut}", board.name

@@ -7,7 +7,8 @@ from typing import Final, NamedTuple
 
 from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
-from gossamer.hil.bench import Port
+from gossamer.hil._devices import usb_ids
+from gossamer.hil.bench import VENDORS, Port
 from gossamer.hil.stream import in_use, user_of
 from gossamer.toolchain import EsptoolError
 
@@ -18,6 +19,10 @@ class _Sign(NamedTuple):
     pattern: str
     what: str
     mend: str
+
+
+class LoaderError(RunError):
+    """A request has failed after the board's bootloader had answered, so the port surely has a board."""
 
 
 SILENT: Final = "nothing answers"
@@ -56,7 +61,8 @@ _SIGNS: Final = (
         "use another cable, or a powered hub",
     ),
     _Sign(
-        "(?i)invalid head of packet|serial noise|corrupt|checksum|invalid (?:slip|response)",
+        "(?i)invalid head of packet|serial noise|corrupt|checksum|invalid (?:slip|response)|transfer stopped"
+        "|no more data to read|digest mismatch|expected digest|response doesn't match",
         "the received data is garbled",
         "use another cable, or a powered hub",
     ),
@@ -74,11 +80,47 @@ _SIGNS: Final = (
 )
 _BOOT: Final = re.compile(r"boot(?::| mode detected \()(0x[0-9a-f]+)")
 _SEEN_MAX: Final = 160  # characters of what was seen, in the error
+# Repeating a request changes none of these. A request that was ended on purpose also "took more than" its time.
+_FINAL: Final = re.compile(
+    "(?i)not installed|has taken its place|permission|inappropriate ioctl|busy|exclusively lock|took more than"
+)
+_REFUSAL: Final = re.compile("(?i)it is an |force argument|will not fit|secure download mode")
+# ESP-IDF's TinyUSB component sets one of the low six bits for each class of device. A serial port alone is 0x4001.
+_TINYUSB_PRODUCTS: Final = range(0x4000, 0x4040)
 
 
 def is_gone(error: EsptoolError) -> bool:
     """Tell whether the port went away."""
     return re.search(_GONE.pattern, f"{error.what}\n{error.said}") is not None
+
+
+def is_final(error: EsptoolError) -> bool:
+    """Tell whether a repetition would fail in the same way."""
+    return _FINAL.search(error.what) is not None and not is_gone(error)  # A missing port "is busy or doesn't exist".
+
+
+def is_refusal(error: EsptoolError) -> bool:
+    """Tell whether the chip is unsuitable, according to answers that the line may have changed."""
+    return _REFUSAL.search(error.what) is not None
+
+
+def is_unconnected(error: EsptoolError) -> bool:
+    """Tell whether esptool has reached no bootloader, after several resets of its own."""
+    return "Failed to connect" in error.what
+
+
+def is_silent(error: EsptoolError) -> bool:
+    """Tell whether esptool has received nothing."""
+    return "No serial data received" in error.what
+
+
+def tinyusb_error(port: Port) -> RunError | None:
+    """Return the error for a port that a program with TinyUSB provides, as on many new boards."""
+    product = usb_ids(port.path)[1] if port.vendor == VENDORS[0] else None
+    if product is None or product not in _TINYUSB_PRODUCTS:
+        return None
+    what = f"it runs a program with TinyUSB ({port.vendor:04x}:{product:04x}), which hides the bootloader"
+    return RunError(what, str(port), "hold BOOT (IO0), press RESET, release both, and repeat the command")
 
 
 def is_board_fault(error: RunError) -> bool:
@@ -96,10 +138,12 @@ def explain(port: Port, error: EsptoolError, heard: bytes) -> RunError:
     sign = next(
         (sign for sign in _SIGNS if re.search(sign.pattern, everything)), _Sign("", "{error}", "press RESET, try again")
     )
-    facts = {"error": error.what, "path": port.path, "boot": boot[1] if boot else "of its program"}
+    facts = {"error": " ".join(error.what.split()), "path": port.path, "boot": boot[1] if boot else "of its program"}
     facts["install"] = install_extra("hil")
-    what, seen = sign.what.format(**facts), readable(board) or readable(error.what) or "nothing"
-    return RunError(what if seen == what else f"{what}; seen: {seen}", str(port), sign.mend.format(**facts))
+    what, seen = sign.what.format(**facts), readable(board)
+    if not seen and sign.what != "{error}":
+        seen = readable(error.what) or "nothing"
+    return RunError(f"{what}; seen: {seen}" if seen else what, str(port), sign.mend.format(**facts))
 
 
 def readable(text: str) -> str:

@@ -4,30 +4,43 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import contextvars
 import tempfile
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
 from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
+from gossamer.hil._cables import FLASH_BAUD, ROM_BAUD, cable_log
 from gossamer.hil._devices import renamed
 from gossamer.hil._modules import check_module
 from gossamer.hil.bench import Contents, Port
-from gossamer.hil.diagnosis import explain, is_gone
+from gossamer.hil.diagnosis import (
+    LoaderError,
+    explain,
+    is_final,
+    is_gone,
+    is_refusal,
+    is_silent,
+    is_unconnected,
+    tinyusb_error,
+)
 from gossamer.hil.stream import SerialStream, in_use, user_of
 from gossamer.toolchain import EsptoolError, end_esptool, esp32s3, esptool, pack_identity
 
-FLASH_BAUD: Final = 460800
 RETURN_S: Final = 3.0  # in which a port is there again after a reset
 Told = Callable[[Port, str], None]
 
 _CHIP: Final = "ESP32-S3"
 _ASK_S: Final = 20.0
 _CONNECT_S: Final = 40.0  # all attempts, and the loader's start
+_ATTEMPTS: Final = 4  # of one request
+_FAST_ATTEMPTS: Final = 2  # One failure may be a damaged packet, and two are blamed on the rate.
 _BITS_A_BYTE: Final = 10
 _SLOWER: Final = 4  # than the line alone: erasing, programming, checking
 _LOOK_AGAIN_S: Final = 0.05
@@ -80,13 +93,18 @@ def check_modules(profiles: Mapping[Port, Profile]) -> dict[Port, str]:
 
 
 def side_by_side[Result](work: Callable[[Port], Result], ports: Collection[Port]) -> list[Result]:
-    """Do something with esptool to each board; who interrupts it does not wait for its end."""
+    """Do something with esptool to each board. An error stops no other board, and an interrupt stops all at once."""
+    futures: list[Future[Result]] = []
     with ThreadPoolExecutor(len(ports) or 1) as pool:
         try:
-            return list(pool.map(work, ports))
+            futures.extend(pool.submit(contextvars.copy_context().run, work, port) for port in ports)
+            wait(futures)
         except BaseException:
             end_esptool()
+            while wait(futures, _LOOK_AGAIN_S).not_done:  # A thread may have been between two attempts.
+                end_esptool()
             raise
+    return [future.result() for future in futures]
 
 
 def for_each(work: Callable[[Port], None], ports: Collection[Port]) -> None:
@@ -134,16 +152,6 @@ def _encoded(parts: Sequence[tuple[int, str | bytes]]) -> list[tuple[int, object
     ]
 
 
-def read_board(port: Port, parts: Sequence[tuple[int, int, str]], told: Told, stub: bool = True) -> tuple[str, str]:
-    """Write parts of a board's flash (address, bytes, file) to files; return what chip and what flash chip it has.
-
-    The board starts anew. Raises RunError.
-    """
-    size_bytes = sum(part[1] for part in parts)
-    facts = _with_loader({"do": "read", "parts": list(parts)}, port, size_bytes, FLASH_BAUD, stub, told)
-    return facts["about"], facts["flash"]
-
-
 def survey_board(port: Port, regions: Sequence[tuple[int, int]], mac: str = "") -> tuple[dict[str, Any], list[bytes]]:
     """Return a board's `mac`, `about`, `flash`, `flash_mb` and `psram_mb`, and regions of its flash (address, bytes).
 
@@ -183,6 +191,7 @@ def write_in_order(
 def _restart_chip(port: Port) -> None:
     """Reset the whole chip, which ends a download mode that was entered by hand. Raises RunError."""
     _with_loader({"do": "restart"}, port, 0, 0, False, lambda *_: None)
+    _present(port)  # The watchdog also resets the chip's own USB.
 
 
 def _with_loader(
@@ -195,15 +204,12 @@ def _with_loader(
     on_facts: Callable[[Mapping[str, Any]], None] = lambda known: None,
 ) -> dict[str, Any]:
     """Have a board's loader do something with so many bytes; return what was said of the board. Raises RunError."""
-    rate = baud if stub else 115200
-    request = {**request, "chip": _CHIP, "stub": stub, "baud": baud if stub else 0}
-    known: dict[str, Any] = {}
+    request = {**request, "chip": _CHIP, "stub": stub, "baud": baud if stub else ROM_BAUD}
     shown = -1
 
     def heard(facts: Mapping[str, Any]) -> None:
         nonlocal shown
-        known.update(facts)
-        on_facts(known)
+        on_facts(attempts.known)
         if "mac" in facts:
             told(port, f"{facts['chip']}, MAC {facts['mac']}")
         if facts.get("total"):
@@ -212,27 +218,93 @@ def _with_loader(
                 shown = quarter
                 told(port, f"{25 * quarter} %")
 
-    def attempt() -> None:
-        _require_unused(port)
-        esptool({**request, "port": port.path}, str(port), timeout_s, heard)
-
-    timeout_s = _CONNECT_S + _SLOWER * _BITS_A_BYTE * size_bytes / rate
     if (here := _present(port)) is None and system.port_exists(port.path):
         raise RunError("the port went away, and another device has its name", str(port), "plug the board in again")
-    port = here or port
+    attempts = _Attempts(here or port, is_present=here is not None)
     try:
-        try:
-            attempt()
-        except EsptoolError as error:
-            if not is_gone(error):  # a chip's own USB goes away with every reset
-                raise
-            if (here := _present(port)) is None:
-                raise explain(port, error, b"") from error
-            port = here
-            attempt()
+        attempts.make(request, lambda rate: _CONNECT_S + _SLOWER * _BITS_A_BYTE * size_bytes / rate, heard)
     except EsptoolError as error:
-        raise explain(port, error, listen(port)) from error
-    return known
+        found = explain(attempts.port, error, listen(attempts.port) if attempts.is_present else b"")
+        what = found.what
+        if len(attempts.failures) == _ATTEMPTS:
+            what = f"{what} ({_ATTEMPTS} attempts, the last at {attempts.baud:,} baud)"
+        raise (LoaderError if attempts.has_answered else RunError)(what, found.where, found.mend) from error
+    return attempts.known
+
+
+@dataclass
+class _Attempts:
+    """The attempts at one request to a bootloader. Every request can be repeated from its beginning."""
+
+    port: Port  # Under its present name.
+    is_present: bool = True
+    has_answered: bool = False
+    baud: int = ROM_BAUD  # Of the last attempt.
+    known: dict[str, Any] = field(default_factory=dict)  # What the last attempt has said about the board.
+    failures: list[EsptoolError] = field(default_factory=list)
+
+    def make(
+        self,
+        request: Mapping[str, Any],
+        timeout_s: Callable[[int], float],
+        heard: Callable[[Mapping[str, Any]], None] = lambda facts: None,
+    ) -> None:
+        """Repeat a request until it succeeds, and warn if that was needed. `timeout_s` is given the baud rate.
+
+        Raises the last EsptoolError, or RunError if the port cannot be used.
+        """
+        if refusal := tinyusb_error(self.port):
+            raise refusal
+        log = cable_log()
+        wanted_baud = request.get("baud", ROM_BAUD)
+        fast_attempts = 0 if log.slow_board(self.port) else _FAST_ATTEMPTS
+        faults: list[EsptoolError] = []
+        while True:
+            self.baud = wanted_baud if fast_attempts else ROM_BAUD
+            try:
+                self._make_one(request, timeout_s(self.baud), heard)
+                break
+            except EsptoolError as error:
+                self.failures.append(error)
+                if not self._can_repeat(error, request):
+                    raise
+                if "mac" in self.known or not is_gone(error):  # A chip's own USB may go away with the first reset.
+                    faults.append(error)
+                if "baud" in self.known and not is_gone(error):
+                    fast_attempts -= 1
+        if faults:
+            log.note_repeats(self.port, len(faults), explain(self.port, faults[0], b"").what.partition("; seen: ")[0])
+        if wanted_baud > ROM_BAUD:
+            log.note_rate(self.port, self.known["mac"], is_slow=not fast_attempts)
+
+    def _make_one(
+        self, request: Mapping[str, Any], timeout_s: float, heard: Callable[[Mapping[str, Any]], None]
+    ) -> None:
+        def note(facts: Mapping[str, Any]) -> None:
+            self.known.update(facts)
+            self.has_answered |= "mac" in facts
+            heard(facts)
+
+        self.known.clear()
+        _require_unused(self.port)
+        esptool({**request, "port": self.port.path, "baud": self.baud}, str(self.port), timeout_s, note)
+
+    def _can_repeat(self, error: EsptoolError, request: Mapping[str, Any]) -> bool:
+        """Tell whether another attempt may help, and wait for the port if that is away."""
+        if is_final(error) or not self.is_present:
+            return False
+        here = _present(self.port)
+        self.is_present = here is not None
+        self.port = here or self.port
+        if not self.is_present or len(self.failures) == _ATTEMPTS:
+            return False
+        if is_refusal(error):
+            return sum(map(is_refusal, self.failures)) == 1
+        if not is_unconnected(error):
+            return True
+        # Connecting takes seconds and pulses the control lines of what may be another device.
+        is_board = self.has_answered or self.port.mac or request.get("mac")
+        return sum(map(is_unconnected, self.failures)) == 1 and bool(is_board or not is_silent(error))
 
 
 def _present(port: Port) -> Port | None:
@@ -253,39 +325,24 @@ def _require_unused(port: Port) -> None:
         raise in_use(str(port), user)
 
 
-def returns(path: str, time_s: float = RETURN_S) -> bool:
-    """Wait for a port that went away; return whether it is there again."""
-    deadline_s = time.monotonic() + time_s
-    while not system.port_exists(path) and time.monotonic() < deadline_s:
-        time.sleep(_LOOK_AGAIN_S)
-    return system.port_exists(path)
-
-
 def ask_chip(port: Port) -> tuple[str, str]:
     """Return what chip a board's loader says it is, and its MAC address; the board starts anew.
 
     Raises EsptoolError, or RunError if another program has the port open.
     """
-    _require_unused(port)
-    found = "", ""
-
-    def heard(facts: Mapping[str, Any]) -> None:
-        nonlocal found
-        if "mac" in facts:
-            found = facts["chip"], facts["mac"]
-
+    attempts = _Attempts(port)
     try:
-        esptool({"do": "chip", "port": port.path}, str(port), _ASK_S, heard)
+        attempts.make({"do": "chip"}, lambda rate: _ASK_S)
     except EsptoolError:
-        if not found[1]:
+        if "mac" not in attempts.known:
             raise
-    return found
+    return attempts.known["chip"], attempts.known["mac"]
 
 
 def listen(port: Port, time_s: float = _LISTEN_S) -> bytes:
     """Return what a board says by itself; nothing where its port cannot be opened."""
     try:
-        with contextlib.closing(SerialStream(port.path, 115200)) as stream:
+        with contextlib.closing(SerialStream(port.path, ROM_BAUD)) as stream:
             return stream.gather(time_s, lambda said: len(said) >= _LISTEN_BYTES)
     except OSError, RunError:
         return b""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextvars
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from math import inf
 from pathlib import Path
@@ -15,7 +16,7 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.hil._last_words import crash_restarts, explain_loss
 from gossamer.hil._pacing import board_patience, line_window_frames, start_patience_s
 from gossamer.hil._power import PowerSwitch
-from gossamer.hil.bench import Bench, Contents, Port, likeliest_first
+from gossamer.hil.bench import Bench, Contents, Port, as_mac, likeliest_first
 from gossamer.hil.hear import HELLO_S, Voice, hear
 from gossamer.job import Job
 from gossamer.link.dialogue import NoHelloError
@@ -39,6 +40,9 @@ class CabledBench(Protocol):
 
     def give_back(self, port: Port) -> None:
         """Unlock a port that is not needed."""
+
+    def restart_chip(self, port: Port) -> None:
+        """Reset a whole chip, which then reads its BOOT pin again. Raises RunError."""
 
 
 class HilPlace(RoutedPlace):
@@ -80,6 +84,7 @@ class HilPlace(RoutedPlace):
         self._explained_lines: dict[int, int] = {}  # How much of that log an earlier loss has used.
         self._losses: dict[int, NodeLostError] = {}  # The last one of each node, with what its board said.
         self._failed_starts: Counter[int] = Counter()  # In a row.
+        self._context = contextvars.copy_context()  # It has the run's `CableLog`.
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -108,7 +113,7 @@ class HilPlace(RoutedPlace):
         rules = rules_sources(self._job)
         declared = self._job.experiment.boards.declared
         contents = {port: Contents(node, image, self._key, rules, declared(node)) for node, port in self._ports.items()}
-        self._bench.flash(contents)
+        self._context.run(self._bench.flash, contents)
         super().start_all()
 
     def _heard(self) -> dict[int, Port]:
@@ -119,7 +124,11 @@ class HilPlace(RoutedPlace):
         voices: list[Voice] = []
         found: dict[int, Port] = {}
         while waiting and (count := len(set(range(self._nodes)) - found.keys())):  # The others are left alone.
-            voices += hear(self._bench, waiting[:count], HELLO_S, reset=True, key=key)
+            for voice in hear(self._bench, waiting[:count], HELLO_S, reset=True, key=key):
+                if _may_be_in_download_mode(voice) and self._restart_chip(voice.port):
+                    voices += hear(self._bench, [voice.port], HELLO_S, reset=True, key=key)
+                else:
+                    voices.append(voice)
             found = {voice.node: voice.port for voice in voices if voice.node is not None and voice.node < self._nodes}
             del waiting[:count]
         if isinstance(self._bench, CabledBench):
@@ -197,6 +206,15 @@ class HilPlace(RoutedPlace):
         except RunError as error:
             raise NodeLostError([node], error.what, error.where, error.mend) from error
 
+    def _restart_chip(self, port: Port) -> bool:
+        """Try to end a download mode, which outlasts resets over the chip's own USB; return whether it answered."""
+        if isinstance(self._bench, CabledBench):
+            with suppress(RunError):
+                self._context.run(self._bench.restart_chip, port)
+                self._say(f"{port}: it did not start, so the whole chip was reset, which ends a download mode")
+                return True
+        return False
+
     def _on_lost(self, error: NodeLostError) -> None:
         for node in error.nodes:
             self._failed_starts[node] = self._failed_starts[node] + 1 if isinstance(error, NoHelloError) else 0
@@ -223,7 +241,7 @@ class HilPlace(RoutedPlace):
             raise NodeLostError(error.nodes, first.what, first.where, first.mend) from error
 
     def _start_again(self, node: int, error: NodeLostError, times: int) -> None:
-        """Name the board, too. If it did not start, switch its power; give up if that has happened twice."""
+        """Name the board, too. After a failed start, switch its power or reset the whole chip; after two, give up."""
         error = self._losses.get(node, error)
         where = f"{error.where}, board {self._ports[node]}"
         if self._failed_starts[node] >= _FAILED_STARTS_MAX:
@@ -231,6 +249,8 @@ class HilPlace(RoutedPlace):
             raise NodeLostError([node], f"it has failed to start twice: {error.what}", where, error.mend)
         if self._failed_starts[node] and node in self._switches:
             self._cycle_power(node)
+        elif self._failed_starts[node]:
+            self._restart_chip(self._ports[node])
         super()._start_again(node, NodeLostError([node], error.what, where, error.mend), times)
 
     def round(self, r: int) -> Sequence[Row]:
@@ -282,6 +302,12 @@ class Board:
 
     def resume(self) -> None:
         """Do nothing."""
+
+
+def _may_be_in_download_mode(voice: Voice) -> bool:
+    """Only a chip's own USB leaves it there after a reset. That port often returns too late for the ROM's lines."""
+    is_own_usb = bool(as_mac(voice.port.serial))
+    return is_own_usb and voice.node is None and not voice.error and ("DOWNLOAD" in voice.words or not voice.words)
 
 
 def assign(ports: Sequence[Port], wanted: Mapping[int, str], nodes: int) -> dict[int, Port]:

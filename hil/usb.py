@@ -14,7 +14,7 @@ from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
 from gossamer.hil._devices import renamed
 from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
-from gossamer.hil.flash import RETURN_S, Told, ask_chip, flash_boards, side_by_side
+from gossamer.hil.flash import RETURN_S, Told, _restart_chip, ask_chip, flash_boards, side_by_side
 from gossamer.hil.locks import Locks
 from gossamer.hil.stream import SerialStream
 from gossamer.toolchain import EsptoolError
@@ -60,6 +60,10 @@ class UsbBench:
     def has_named_ports(self) -> bool:
         """Whether the bench is limited to `paths`."""
         return bool(self._paths)
+
+    def missing_paths(self) -> list[str]:
+        """Return those of `paths` at which there is no port."""
+        return [path for path in self._paths if not system.port_exists(path)]
 
     def ports(self) -> Sequence[Port]:
         """List the ports that are there now."""
@@ -141,6 +145,11 @@ class UsbBench:
                 if time.monotonic() > deadline_s:
                     raise
                 time.sleep(_LOOK_AGAIN_S)
+
+    def restart_chip(self, port: Port) -> None:
+        """Reset a whole chip, which then reads its BOOT pin again. Raises RunError."""
+        self._locks.take(port)
+        _restart_chip(port)
 
     def save(self) -> None:
         """Do nothing: boards keep their checkpoints themselves."""

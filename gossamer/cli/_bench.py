@@ -26,7 +26,7 @@ _LISTEN_S: Final = 60.0
 
 
 def bench(model: Path, port: str | None, out: Path) -> bool:
-    """Print the comparison and write it to `out`; return whether the outputs were right. Raises GossamerError."""
+    """Print the comparison and write it to `out`; return whether all went well. Raises GossamerError."""
     _check_out(out)
     program = compile_file(model, Settings(target=Target.ESP32S3))
     inputs = random_inputs(program.graph, _INPUTS)
@@ -35,7 +35,12 @@ def bench(model: Path, port: str | None, out: Path) -> bool:
         image = None if port is None else built.for_board()
         who, outputs = judged(model, compile_file(model, Settings()), inputs).popitem()
         predicted = built.predicted()
-        measured = built.read(_on_board(image, port), port) if image and port else built.emulated()
+        is_restored = True
+        if image and port:
+            said, is_restored = _on_board(image, port)
+            measured = built.read(said, port)
+        else:
+            measured = built.emulated()
     comparison = Comparison(program, predicted, measured, outputs)
     for line in comparison.lines():
         print(line)
@@ -48,8 +53,9 @@ def bench(model: Path, port: str | None, out: Path) -> bool:
         print(f"wrote {out}. The emulator counts instructions, not stalls: only a board (--port) tests the prediction.")
     else:
         print("Code and constants were in internal RAM, so flash, preload and the second core were not measured.")
-        print(f"wrote {out}; please attach it to an issue. The board's previous program was restored.")
-    return comparison.equal
+        outcome = "was restored" if is_restored else "has NOT been restored"
+        print(f"wrote {out}; please attach it to an issue. The board's previous program {outcome}.")
+    return comparison.equal and is_restored
 
 
 def _check_out(out: Path) -> None:
@@ -65,15 +71,15 @@ def _is_report(path: Path) -> bool:
     return False
 
 
-def _on_board(image: Image, path: str) -> bytes:
-    """Flash a program, return what it says, and restore the flash. Raises RunError."""
+def _on_board(image: Image, path: str) -> tuple[bytes, bool]:
+    """Run a program; return what it says, and whether the flash was restored. Raises RunError."""
     from gossamer.hil.diagnosis import readable
 
     with board_at(path) as (desk, port):
-        said = run_program(desk, port, esp32s3.write_program(image, image.elf.parent), END, _LISTEN_S)
+        said, is_restored = run_program(desk, port, esp32s3.write_program(image, image.elf.parent), END, _LISTEN_S)
     if b"bench begins" not in said:
         what = (
             f"the program did not start within {_LISTEN_S:g} s; seen: {readable(said.decode('latin-1')) or 'nothing'}"
         )
         raise RunError(what, path, "try again, or use another cable or port of the board")
-    return said
+    return said, is_restored

@@ -35,6 +35,7 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
 
     Returns: the same for programs; what a board does not say is None.
     """
+    from gossamer.hil.diagnosis import tinyusb_error
     from gossamer.hil.flash import side_by_side
 
     with _bench(paths) as bench:
@@ -50,6 +51,8 @@ def list_boards(paths: Sequence[str], ask: bool, time_s: float) -> list[dict[str
         found: list[dict[str, Any]] = []
         for voice in hear(bench, ports, time_s):
             port = voice.port
+            if refusal := tinyusb_error(port):
+                voice.error = _without_place(refusal)
             found.append(
                 {
                     "port": port.path,

@@ -17,7 +17,7 @@ from gossamer._util.outputs import check_outputs
 from gossamer._util.settings import read_toml
 from gossamer._util.text import counted
 from gossamer.cli._judge import aside, print_object
-from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment._measurements import MEASURED_CHIP, Measurements, implausible
 from gossamer.hil.bench import Port
 from gossamer.runs._dialog import TerminalDialog
@@ -67,8 +67,13 @@ def measure(request: BenchRequest, clock_mhz: int, out: Path, *, as_json: bool) 
             survey = measure_boards(request.ports, clock_mhz, dialog, partial(_show_step, dialog))
     _drop_implausible(survey, clock_mhz)
     rows = _rows(survey)
+    faults = sorted(survey.faults)
+    problems = {"left_out": survey.left_out, "faults": faults, "warnings": survey.warnings}
     if not rows:
-        raise RunError("\n".join([*sorted(survey.faults), f"Nothing was measured, so {out} was not written."]))
+        print(*_problems(survey), f"Nothing was measured, so {out} was not written.", sep="\n", file=sys.stderr)
+        if as_json:
+            print_object({"file": None, "boards": 0, "figures": {}, **problems})
+        return False
     file = _measurements({key: row.measured for key, row in rows.items()}, survey, clock_mhz)
     with aside(as_json):  # The table comes first, in case the file cannot be written.
         print(*_table(rows, survey), *_remarks(rows, survey, file), sep="\n")
@@ -76,8 +81,8 @@ def measure(request: BenchRequest, clock_mhz: int, out: Path, *, as_json: bool) 
         print(f"wrote {out}; " + ("it is marked as emulated" if survey.is_emulated else _ADVICE))
     if as_json:
         about = file.model_dump(include={"chip", "clock_mhz", "firmware", "boards", "source"})
-        figures, faults = {key: asdict(row) for key, row in rows.items()}, sorted(survey.faults)
-        print_object({"file": out, **about, "figures": figures, "left_out": survey.left_out, "faults": faults})
+        figures = {key: asdict(row) for key, row in rows.items()}
+        print_object({"file": out, **about, "figures": figures, **problems})
     return not survey.faults
 
 
@@ -178,5 +183,10 @@ def _remarks(rows: Mapping[str, _Row], survey: Survey, file: Measurements) -> It
         if not key.endswith("_percent") and (row.spread or 0) > _WIDE_SPREAD:
             what = f"the boards differ in {key}, from {row.lowest:,.0f} to {row.highest:,.0f}"
             yield f"warning: {what}; to measure each kind of board by itself, choose them with --port"
+    yield from _problems(survey)
+
+
+def _problems(survey: Survey) -> Iterator[str]:
+    yield from (f"warning: {text}" for text in survey.warnings)
     yield from (f"left out: {what}: {why}" for what, why in survey.left_out.items())
     yield from (f"FAULT: {fault}" for fault in sorted(survey.faults))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import tempfile
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +16,6 @@ from numpy.typing import NDArray
 from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import GossamerError, NodeLostError
 from gossamer.job import Job
-from gossamer.place import tell_nobody
 from gossamer.runs.bench import BenchRequest, check_bench, open_hil
 from gossamer.runs.jobs import prepare
 from gossamer.runs.progress import print_board
@@ -69,7 +69,7 @@ def on_boards(job: Job, rounds: range, request: BenchRequest) -> tuple[Means, Ma
     """
     check_bench(request, job.experiment)
     with tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
-        with open_hil(job, request, Path(folder), tell_nobody, print_board) as place:
+        with open_hil(job, request, Path(folder), _print_warnings, print_board) as place:
             place.start(0)
             recorded = [place.round(number) for number in range(rounds.stop)]
             facts = place.facts
@@ -79,6 +79,11 @@ def on_boards(job: Job, rounds: range, request: BenchRequest) -> tuple[Means, Ma
             what = f"it was lost in round {number}, so its times are missing"
             raise NodeLostError(lost, what, mend="check its connection, and measure again")
     return _mean(job, rounds, np.array([[row["ticks"] for row in rows] for rows in recorded[1:]], np.float64)), facts
+
+
+def _print_warnings(kind: str, **details: Any) -> None:
+    if kind == "progress" and details["why"].startswith("warning: "):
+        print(details["why"], file=sys.stderr, flush=True)
 
 
 def is_current(table: Table) -> bool:

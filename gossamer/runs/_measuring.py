@@ -14,18 +14,20 @@ from typing import Final
 from gossamer._system import IS_WINDOWS
 from gossamer._util.text import counted
 from gossamer.errors import RunError, need_linux
-from gossamer.hil._backups import Borrowed, Region, borrowed, sectors_of
+from gossamer.hil._backups import RESTORING, Borrowed, Region, borrowed, sectors_of
+from gossamer.hil._cables import CableLog, logging_cables
 from gossamer.hil._choosing import free_boards
 from gossamer.hil._idf.dialog import Dialog
 from gossamer.hil._idf.idf import IMAGE, find_idf
 from gossamer.hil._idf.program import Program
 from gossamer.hil._measuring.radio import BOARDS_MAX, RadioBoard, Transfer, measure_broadcasts, measure_unicasts
 from gossamer.hil._measuring.radio_program import build_radio_program
+from gossamer.hil._messages import messenger
 from gossamer.hil.bench import Port, as_mac
 from gossamer.hil.check import _SCRATCH_BYTES, Talk, _flash_times_us, _program, _subject
 from gossamer.hil.diagnosis import readable
-from gossamer.hil.flash import Told, for_each, side_by_side
-from gossamer.hil.stream import GREETING
+from gossamer.hil.flash import Told, side_by_side
+from gossamer.hil.stream import GREETING, SerialStream
 from gossamer.hil.usb import UsbBench
 from gossamer.runs._reference_work import Figures, ReferenceWork, round_figures
 from gossamer.timing._measured import modelled_figures
@@ -45,6 +47,7 @@ class Survey:
     boards: dict[str, dict[str, float]] = field(default_factory=dict)  # by the board's name
     left_out: dict[str, str] = field(default_factory=dict)  # what the bench cannot measure, and why
     faults: list[str] = field(default_factory=list)  # measurements that failed
+    warnings: list[str] = field(default_factory=list)  # about the boards' cables
     heap_program_bytes: int | None = None
     is_emulated: bool = False
 
@@ -65,23 +68,41 @@ def measure_boards(paths: Sequence[str], clock_mhz: int, dialog: Dialog, told: T
     """Measure the boards that are named, or else all that are free, and restore their flash. Raises GossamerError."""
     if IS_WINDOWS:  # which cannot wait for a port
         need_linux("measuring boards", RunError)
-    with contextlib.closing(UsbBench(paths)) as bench, tempfile.TemporaryDirectory(prefix="gossamer-") as folder:
+    survey = Survey({})
+    unrestored: set[str] = set()
+
+    def on_fault(port: Port, step: str, error: RunError) -> None:
+        survey.faults.append(f"{step} the flash failed: {error}")
+        if step == RESTORING:
+            unrestored.add(str(port))
+
+    with (
+        contextlib.closing(UsbBench(paths)) as bench,
+        tempfile.TemporaryDirectory(prefix="gossamer-") as folder,
+        logging_cables(CableLog(lambda port, text: survey.warnings.append(f"{port}: {text}"))),
+        messenger() as post,
+    ):
         ports, faults = free_boards(bench, dialog.say)
+        survey.faults.extend(map(str, faults.values()))
+        if not ports:
+            return survey
         dialog.say(f"[1/4] building the programs for {counted(len(ports), 'board')}")
         bare = _BarePrograms(Path(folder), clock_mhz, bench)
-        survey = Survey({**bare.work.predicted, **modelled_figures()}, {str(port): {} for port in ports})
-        survey.faults.extend(map(str, faults.values()))
+        survey.predicted = {**bare.work.predicted, **modelled_figures()}
+        survey.boards = {str(port): {} for port in ports}
         radios = _radio_programs(ports, survey, dialog)
         parts = [sectors_of(at, len(contents)) for own in radios.values() for at, contents in own.parts.items()]
-        with borrowed(ports, _merged([*bare.regions, *parts]), told) as lent:
+        with borrowed(ports, _merged([*bare.regions, *parts]), told, on_fault) as lent:
             boards = {board.port: board for board in lent}
-            dialog.say("[2/4] measuring the processor and the flash")
-            side_by_side(lambda port: bare.measure(boards[port], survey), ports)
-            dialog.say(f"[3/4] {'measuring' if radios else 'leaving out'} {_RADIO}")
+            post(dialog.say, "[2/4] measuring the processor and the flash")
+            side_by_side(lambda port: bare.measure(boards[port], survey), boards)
+            post(dialog.say, f"[3/4] {'measuring' if radios else 'leaving out'} {_RADIO}")
             if radios:
-                with _noting_faults(survey, _RADIO):
-                    _measure_radio(bench, boards, radios, survey)
-            dialog.say("[4/4] restoring the flash")
+                _measure_radio(bench, boards, radios, survey)
+            post(dialog.say, "[4/4] restoring the flash")
+    # A board that has dropped out may have had too little power all along, so its figures are only a last resort.
+    if good := {name: figures for name, figures in survey.boards.items() if figures and name not in unrestored}:
+        survey.boards = good
     return survey
 
 
@@ -186,14 +207,48 @@ def _radio_programs(ports: Sequence[Port], survey: Survey, dialog: Dialog) -> di
 def _measure_radio(
     bench: UsbBench, boards: Mapping[Port, Borrowed], programs: Mapping[Port, Program], survey: Survey
 ) -> None:
-    for_each(lambda port: boards[port].write(sorted(programs[port].parts.items())), boards)
+    """Measure among the boards that work. If one fails, the others start again without it."""
+    working: dict[Port, Borrowed] = {}
+
+    def write(port: Port) -> None:
+        with _noting_faults(survey, _RADIO, str(port)):
+            boards[port].write(sorted(programs[port].parts.items()))
+            working[port] = boards[port]
+
+    side_by_side(write, boards)
+    working = {port: board for port, board in boards.items() if port in working}
+    while len(working) >= 2:
+        try:
+            _measure_among(bench, working, programs, survey)
+            return
+        except RunError as error:
+            survey.faults.append(f"measuring {_RADIO} failed: {error}")
+            if (failed := next((port for port in working if str(port) == error.where), None)) is None:
+                return
+            del working[failed]
+    survey.left_out[_RADIO] = "fewer than 2 boards have kept working"
+
+
+def _open(bench: UsbBench, port: Port) -> SerialStream:
+    """Restart a board and open its port. Raises RunError, whose place is the board."""
+    try:
+        return bench.open(port, reset=True)
+    except RunError as error:
+        raise RunError(error.what, str(port), error.mend) from error
+    except OSError as error:
+        raise RunError(error.strerror or str(error), str(port)) from error
+
+
+def _measure_among(
+    bench: UsbBench, boards: Mapping[Port, Borrowed], programs: Mapping[Port, Program], survey: Survey
+) -> None:
     # The programs for USB and for a UART differ in their static RAM, so the heap is converted to that of the first.
     static_bytes = survey.heap_program_bytes = next(iter(programs.values())).static_bytes
     survey.predicted |= modelled_figures(static_bytes)
     session, radios = secrets.randbits(32), {}
     with contextlib.ExitStack() as stack:
         for number, port in enumerate(boards):
-            stream = stack.enter_context(contextlib.closing(bench.open(port, reset=True)))
+            stream = stack.enter_context(contextlib.closing(_open(bench, port)))
             radio = RadioBoard(stream, str(port), number, session)
             radios[radio] = boards[port]
             more_bytes = programs[port].static_bytes - static_bytes
@@ -204,9 +259,9 @@ def _measure_radio(
             return lambda radio: radios[radio].told(radios[radio].port, text)
 
         broadcasts = measure_broadcasts(list(radios), telling("broadcasting"))
-        _note_transfers(survey, "broadcast", broadcasts)
         unicasts = measure_unicasts(broadcasts, telling("sending to one peer"))
-        _note_transfers(survey, "unicast", unicasts)
+    _note_transfers(survey, "broadcast", broadcasts)
+    _note_transfers(survey, "unicast", unicasts)
     hint = "check its antenna, and move the boards closer"
     survey.faults += [f"{radio.name}: it received no packet; {hint}" for radio in radios if radio not in unicasts]
 

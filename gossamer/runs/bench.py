@@ -102,6 +102,13 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
 
 def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
     """Open the place; `told` hears what boards are doing while they are made ready."""
+    from gossamer.hil._cables import CableLog, logging_cables
+
+    with logging_cables(CableLog(lambda port, text: tell("progress", why=f"warning: {port}: {text}"))):
+        return _open_hil(job, request, folder, tell, told)
+
+
+def _open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
     from gossamer._util.keys import kept_key
     from gossamer.runs._dialog import TerminalDialog
 

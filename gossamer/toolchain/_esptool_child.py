@@ -1,8 +1,8 @@
 """Do with esptool what the request on standard input says: `python -m gossamer.toolchain._esptool_child`.
 
 A process of its own, as esptool logs through one logger for all, may hang with its port, and has another licence. Each
-line of output is a JSON object: `say`, `done`/`total` (bytes of flash), `chip`/`mac`, `about`/`flash`,
-`flash_mb`/`psram_mb`, `part`, `regions`, and last `ok` or `error`.
+line of output is a JSON object: `say`, `done`/`total` (bytes of flash), `chip`/`mac`, `baud` (before it changes),
+`about`/`flash`, `flash_mb`/`psram_mb`, `part`, `regions`, and last `ok` or `error`.
 
 The contents of a flash include keys and passwords, so they travel through the pipes in base64. A temporary file would
 outlast a process that is killed.
@@ -15,7 +15,7 @@ import json
 import re
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 
@@ -42,9 +42,17 @@ def merge(request: dict[str, Any]) -> None:
     merge_bin(list(map(tuple, request["parts"])), request["chip"], output=request["whole"])
 
 
+def read_twice[Value](read: Callable[[], Value]) -> Value:
+    """Return a value that two readings agree on. The loader's answers have no checksum."""
+    value = read()
+    if read() != value:
+        raise ValueError("corrupt answer: two readings of a register differ")
+    return value
+
+
 def introduce(board: Any) -> str:
     """Tell what chip it is; return its MAC address."""
-    mac = ":".join(f"{byte:02x}" for byte in board.read_mac())
+    mac = ":".join(f"{byte:02x}" for byte in read_twice(board.read_mac))
     tell(chip=board.CHIP_NAME, mac=mac)
     return mac
 
@@ -62,6 +70,7 @@ def loader(request: dict[str, Any]) -> Iterator[Any]:
             raise ValueError(f"another board, {mac}, has taken its place")
         ready = run_stub(board) if request["stub"] else board
         if request["baud"] > 115200:
+            tell(baud=request["baud"])
             ready.change_baud(request["baud"])
         attach_flash(ready)
         yield ready
@@ -117,21 +126,12 @@ def tell_chips(board: Any) -> None:
     tell(about=board.get_chip_description(), flash=f"{maker:02x} {kind:02x}{size:02x}")
 
 
-def read(request: dict[str, Any]) -> None:
-    """Write `parts` of a board's flash (address, bytes, file) to files; tell what chip and flash it has."""
-    from esptool.cmds import read_flash
-
-    with loader(request) as board:
-        tell_chips(board)
-        for at, size_bytes, file in request["parts"]:
-            read_flash(board, at, size_bytes, file)
-
-
 def tell_memory(board: Any) -> int | None:
     """Tell the megabytes of a board's flash, and of the PSRAM in its chip's package; return the first, if known."""
     from esptool.cmds import detect_flash_size
 
-    psram = next((feature for feature in board.get_chip_features() if "PSRAM" in feature), "0MB")
+    read_twice(lambda: board.flash_id(cache=False))  # With too small a size, a backup would be taken as erased.
+    psram = next((feature for feature in read_twice(board.get_chip_features) if "PSRAM" in feature), "0MB")
     sizes = [re.search(r"(\d+)MB", text) for text in (detect_flash_size(board) or "", psram)]
     flash_mb, psram_mb = (int(size[1]) if size else None for size in sizes)
     tell(flash_mb=flash_mb, psram_mb=psram_mb)
@@ -209,7 +209,7 @@ def main() -> int:
 
     log.set_logger(Lines())
     try:
-        works = {work.__name__: work for work in (image, merge, flash, in_order, read, memory, survey, chip, restart)}
+        works = {work.__name__: work for work in (image, merge, flash, in_order, memory, survey, chip, restart)}
         works[request["do"]](request)
     except Exception as error:  # esptool's own kinds differ by version
         tell(error=str(error) or type(error).__name__)

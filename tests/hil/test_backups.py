@@ -4,7 +4,9 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -67,6 +69,60 @@ def backups(desk):
 def test_sigterm_restores_the_flash(desk):
     before = desk.boards[0].flash[:]
     interrupt(desk, signal.SIGTERM)
+    assert desk.boards[0].flash[:] == before and not backups(desk)
+
+
+def close_pipe(command, pipe, terminal):
+    os.close(pipe)
+    command.send_signal(signal.SIGINT)
+
+
+def close_terminal(command, pipe, terminal):
+    os.close(pipe)
+    command.send_signal(signal.SIGHUP)
+
+
+def fill_pipe(command, pipe, terminal):
+    """Nobody reads on, as behind `| less`."""
+    os.set_blocking(terminal, False)
+    with suppress(BlockingIOError):
+        while True:
+            os.write(terminal, b"x")
+    os.set_blocking(terminal, True)
+    command.send_signal(signal.SIGINT)
+
+
+@long
+@pytest.mark.parametrize("end", [close_pipe, close_terminal, fill_pipe])
+def test_neither_a_lost_output_nor_further_signals_stop_the_restoring(desk, end):
+    (board,), before = desk.boards, desk.boards[0].flash[:]
+    ours, theirs = os.openpty() if end is close_terminal else os.pipe()
+    with subprocess.Popen([sys.executable, "-u", "-c", BORROW], stdout=theirs, stderr=theirs) as command:
+        try:
+            with open(ours, "rb", closefd=False) as output:
+                assert b"written" in map(bytes.strip, output)
+            if end is close_pipe:
+                board.limit_baud()  # This adds warnings to the messages.
+            end(command, ours, theirs)
+            desk.wait_until(lambda: command.send_signal(signal.SIGINT) or not backups(desk), 60)
+        finally:
+            command.kill()
+    os.close(theirs)
+    if end is fill_pipe:
+        os.close(ours)
+    assert board.flash[:] == before
+
+
+@long
+def test_a_signal_does_not_stop_the_restoring_of_an_older_backup(desk):
+    def interrupt_once(port, text):
+        if "interrupted command" in text:
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+
+    before = desk.boards[0].flash[:]
+    interrupt(desk, signal.SIGKILL)
+    with pytest.raises(KeyboardInterrupt), borrowed(find_ports(), REGIONS, interrupt_once):
+        pass
     assert desk.boards[0].flash[:] == before and not backups(desk)
 
 

@@ -15,6 +15,7 @@ from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.hil.check import Findings, Subject, Talk, _measure
 from gossamer.toolchain import ToolchainError, find, find_emulator
+from tests.hil.rom import READ_FLASH
 from tests.hil.usb_desk import Desk
 from tests.hil.usb_desk.programs import Text, usual_firmware
 from tests.messages import mentions
@@ -72,6 +73,65 @@ def test_several_boards_are_checked_and_reported_as_json(capsys, monkeypatch):
     good, bad = (board["findings"] for board in report["boards"])
     assert good["flash"].startswith("140 ms to erase a sector, 640 KB/s written") and "modelled: 70 ms" in good["flash"]
     assert bad["arithmetic, 160 MHz"].startswith("FAULT")
+
+
+def test_bad_boards_do_not_cost_the_report_of_a_good_one(capsys, monkeypatch):
+    def pulled_at_the_second_program(board):
+        if b"kHz measured" not in board.flash[:1024]:
+            return usual_firmware(board)
+        desk.later(0, board.unplug)
+        return None
+
+    monkeypatch.setattr("gossamer.hil.check.CUTS", 1)
+    monkeypatch.setattr("gossamer.hil.check.CLOCKS_MHZ", (160,))
+    monkeypatch.setattr("gossamer.hil.flash.RETURN_S", 0.2)
+    with Desk(2) as desk:
+        desk.attach(monkeypatch)
+        pulled, good, unread = *desk.boards, desk.add("cp2102n").plug()
+        pulled.firmware = pulled_at_the_second_program
+        unread.spoil = lambda command, times, data: (
+            desk.later(0, unread.unplug) or b"" if command == READ_FLASH else data
+        )
+        good.limit_baud()
+        before = good.flash[:]
+        paths = [*(str(board.path) for board in desk.boards), str(desk.folder / "absent")]
+        assert main(["board", "list", "--check", "--json", *(f"--port={path}" for path in paths)]) == 1
+        assert good.flash[:] == before and not unread.written
+        assert [path.name for path in (desk.folder / "state/gossamer/backups").iterdir()] == ["34-85-18-ab-cd-00"]
+    out, err = capsys.readouterr()
+    first, second, third, fourth = (rows := json.loads(out)["boards"])
+    assert [row["port"] for row in rows] == paths
+    assert "groups match" in first["findings"]["arithmetic, 160 MHz"]
+    assert mentions(first["findings"]["restoring"], "FAULT", "not been restored", "34-85-18-ab-cd-00")
+    assert second["faults"] == 0 and "survived" in second["findings"]["checkpoints"]
+    assert "115,200" in second["warnings"][-1] and second["warnings"][-1] in err and not first["warnings"]
+    assert third["faults"] == 1 and "went away" in third["findings"]["backing up"]
+    assert fourth["faults"] == 1 and "does not exist" in fourth["findings"]["bootloader"]
+    assert f"{paths[0]} has NOT been restored" in err and "was restored" not in err
+
+
+def test_a_self_test_gives_its_verdict_although_the_flash_is_not_restored(capsys, monkeypatch):
+    def pull_at_restoring(port, text):
+        if text.startswith("restoring"):
+            desk.boards[0].unplug()
+
+    monkeypatch.setattr("gossamer.hil.flash.RETURN_S", 0.2)
+    monkeypatch.setattr("gossamer.cli._check_board.print_board", pull_at_restoring)
+    with Desk(1) as desk:
+        desk.attach(monkeypatch)
+        assert main(["board", "selftest", "--port", str(desk.boards[0].path)]) == 1
+    assert mentions(capsys.readouterr().out, "FAULT", "not been restored", "26 groups")
+
+
+@pytest.mark.parametrize("answer", [b"kept 3", b"kept 3 4x", b"kept 3 4 5"])
+def test_damaged_numbers_are_a_finding(answer):
+    ours, boards = socket.socketpair()
+    with boards:
+        boards.sendall(b"160001 kHz measured\n\0")
+        with contextlib.closing(Talk(Subject("a", print, lambda: ours, print))) as talk:
+            boards.sendall(answer + b"\n\0")
+            with pytest.raises(RunError, match="corrupted"):
+                talk.ask_numbers(b"k", "kept", 2)
 
 
 def test_a_program_that_fails_or_is_silent_is_a_finding_and_spoils_no_other(monkeypatch: pytest.MonkeyPatch) -> None:

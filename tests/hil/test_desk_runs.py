@@ -12,6 +12,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.toolchain import find
+from tests.hil.rom import CHANGE_BAUD, MD5
 from tests.hil.usb_desk.programs import node_program, usual_firmware
 from tests.hil.usb_desk.runs import RUN, boot_loop, in_round, json_of, upload_sketch
 from tests.messages import mentions
@@ -113,6 +114,28 @@ def test_a_board_that_does_not_boot_is_quoted_after_two_starts(usb_desk):
     error = said.splitlines()[-1]
     assert code == 2 and mentions(error, "node 1", "twice", "Invalid image block", "TG0WDT_SYS_RST", "--check"), said
     assert said.count("lost node 1") == 2
+
+
+def test_a_run_overcomes_a_slow_cable_a_damaged_packet_and_a_download_mode(usb_desk):
+    def damage_first_verification(command, times, data):
+        if command != MD5 or not strapped.written or damaged:
+            return data
+        damaged.append(data)
+        return data[:9] + bytes(4) + data[13:]
+
+    desk = usb_desk()
+    strapped, slow, damaged = desk.add().plug(), desk.add("cp2102n").plug(), []
+    slow.limit_baud()
+    strapped.spoil, strapped.on_round = damage_first_verification, in_round(2, type(strapped).latch_download_mode)
+    code, said = desk.run(*RUN, *SAME, "--set=hil.patience_s=4", "-o", "out", "--json")
+    assert code == 0 and strapped.watchdog_resets == 1, said
+    for words in (slow.serial, "2 failures"), (slow.serial, "115,200"), (strapped.serial, "1 failure"):
+        assert sum(mentions(warning, *words) for warning in json_of(said)["warnings"]) == 1, said
+    assert slow.commands.count(CHANGE_BAUD) == 2
+
+    strapped.latch_download_mode()
+    code, said = desk.run(*RUN, *SAME, "--no-flash", "--max-restarts", 0, "-o", "unflashed")
+    assert code == 0 and (strapped.watchdog_resets, slow.watchdog_resets) == (2, 0), said
 
 
 def test_a_flood_does_not_hide_the_last_words(usb_desk):

@@ -15,6 +15,7 @@ from gossamer.runs._measuring import Survey, _merged
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from tests.fleet.flashing import STATIC_BYTES, install_idf
 from tests.hil.measured_boards import Hardware, cycle_model_output, firmware, radio_program
+from tests.hil.rom import MEM_DATA
 from tests.hil.usb_desk import Desk
 from tests.messages import mentions
 
@@ -124,12 +125,33 @@ def test_a_board_that_fails_spoils_no_other_figure(desk, tmp_path, capsys, monke
     assert file.cycle_ratio("int8_inference") == pytest.approx(1.5, rel=0.01) and file.page_program_us == 800
 
 
-def test_a_board_without_an_antenna_is_named(desk, tmp_path, capsys):
-    for has_antenna in (True, False, True):
-        connect(desk, Hardware(has_antenna=has_antenna, unicast=(30_000, 10)))
+def test_a_bench_of_bad_boards_is_reported(desk, tmp_path, capsys):
+    board = desk.add("ch340").plug()
+    board.spoil = lambda command, times, data: desk.later(0, board.unplug) or b"" if command == MEM_DATA else data
     assert main([*COMMAND, "--json"]) == 1
     report = json.loads(capsys.readouterr().out)
-    assert len(report["faults"]) == 2 and all("ttyACM1" in fault and "antenna" in fault for fault in report["faults"])
+    assert report["file"] is None and mentions(*report["faults"], "ttyACM0", "went away")
+    assert not (tmp_path / "measured.toml").exists()
+
+
+def test_a_board_that_browns_out_and_one_without_an_antenna_are_named(desk, tmp_path, capsys, monkeypatch):
+    def brown_out_with_the_radio(board):
+        if board.flash[:12] == b"bootloader.." and board.commands[-1:] == [None]:
+            return desk.later(0, board.unplug)
+        board.commands.append(None)  # The next start, unless the loader is used before it, is that of the measurement.
+        return usual(board)
+
+    monkeypatch.setattr("gossamer.hil.flash.RETURN_S", 0.2)
+    connect(desk, Hardware())
+    usual, desk.boards[0].firmware = desk.boards[0].firmware, brown_out_with_the_radio
+    are_restored = [connect(desk, Hardware(has_antenna=has, unicast=(30_000, 10))) for has in (True, False, True)]
+    assert main([*COMMAND, "--json"]) == 1
+    report = json.loads(capsys.readouterr().out)
+    *antenna, radio, restoring = report["faults"]
+    assert mentions(radio, "radio", "ttyACM0") and mentions(restoring, "ttyACM0", "not been restored")
+    assert all(is_restored() for is_restored in are_restored)
+    assert report["figures"]["training_cycles"]["boards"] == read_measurements(tmp_path / "measured.toml").boards == 3
+    assert len(antenna) == 2 and all("ttyACM2" in fault and "antenna" in fault for fault in antenna)
     assert report["figures"]["unicast_loss_percent"]["boards"] == 2
     assert report["figures"]["unicast_loss_percent"]["measured"] == pytest.approx(10, rel=0.02)
     assert report["figures"]["broadcast_loss_percent"]["measured"] == 0

@@ -27,8 +27,9 @@ def check_chip(told: Callable[[str], None]) -> Findings:
         programs, log = write_programs(folder), NodeLog(folder / "esp-emu.log")
         with contextlib.closing(Chip(emulator, programs.tests[CLOCKS_MHZ[0]], folder, log)) as chip:
             board = Subject("emulated chip", partial(_load, chip), partial(_start, chip), told, _SLOWNESS)
+            found = Findings([("chip", f"ESP32-S3 of {esp_emu_version(emulator)}")])
             try:
-                found = examine(board, programs, [("chip", f"ESP32-S3 of {esp_emu_version(emulator)}")])
+                examine(board, programs, found)
             except RunError as error:
                 raise RunError(f"{error.what}; it said: {last_words(log)}", error.where, error.mend) from error
         if found.faults:

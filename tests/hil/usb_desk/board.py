@@ -10,7 +10,7 @@ from contextlib import suppress
 from gossamer.spec.constants import HEADER_BYTES, MessageType
 from gossamer.spec.errors import FrameError
 from gossamer.spec.wire import Header, cobs_decode
-from tests.hil.rom import FLASH_BYTES, Loader
+from tests.hil.rom import CHANGE_BAUD, FLASH_BYTES, Loader
 
 DTR, RTS = termios.TIOCM_DTR, termios.TIOCM_RTS
 USB_IDS = {
@@ -19,6 +19,7 @@ USB_IDS = {
     "cp2102c": (0x10C4, 0xEA64),  # It asserts RTS while it receives, which resets the chip unless DTR is asserted too.
     "ch340": (0x1A86, 0x7523),  # It has no serial number.
     "ftdi": (0x0403, 0x6001),
+    "tinyusb": (0x303A, 0x4001),  # A program's own USB device, as on many new boards.
 }
 FLASH_ID_REGISTER, FLASH_ID = 0x60002058, 0x1640EF  # Winbond, 4 MB
 
@@ -79,6 +80,21 @@ class Board(Loader):
                 os.close(self.master)
             self.master, self.is_open = None, False
             self.unsent.clear()
+
+    def limit_baud(self):
+        """Garble the loader's answers above 230,400 baud, as a long cable does."""
+
+        def spoil(command, times, data):
+            is_fast = termios.tcgetattr(self.master)[5] > termios.B230400 and command != CHANGE_BAUD
+            return bytes(byte ^ 0x24 for byte in data) if is_fast else data
+
+        self.spoil = spoil
+
+    def latch_download_mode(self):
+        """Brown out while GPIO0 is low. Only a reset by the watchdog reads that pin again."""
+        boot, before = self.boot, self.watchdog_resets
+        self.boot = lambda reason, into_loader=False: boot(reason, into_loader or self.watchdog_resets == before)
+        self.boot("0xf (BROWNOUT_RST)")
 
     def halt(self):
         if self.program is not None:
