@@ -78,7 +78,8 @@ def test_a_damaged_library_is_linked_again_before_it_is_loaded(cache):
     spoil(DAMAGES["half"], native.shared_path("answer", sources, ("-O0",)))
     [compiled] = cache.glob("objects/*.o")
     inode = compiled.stat().st_ino
-    assert native.shared_library("answer", sources, "int answer(void);", ("-O0",))[1].answer() == 42
+    _, library = native.shared_library("answer", sources, "int answer(void);", ("-O0",))
+    assert library.answer() == 42
     assert compiled.stat().st_ino == inode
 
 

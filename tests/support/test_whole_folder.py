@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 from contextlib import nullcontext
 from pathlib import Path
 
@@ -206,6 +207,6 @@ def test_git_sees_no_draft(out):
 def test_without_locks_only_an_old_scratch_folder_is_swept(tmp_path, monkeypatch):
     monkeypatch.setattr(system, "locked", lambda path, wait: nullcontext(path.exists() or path.touch()))
     with scratch_folder(tmp_path) as scratch:
-        assert not sweep(tmp_path) and scratch.exists()
-        os.utime(scratch, (0, 0))
-        assert sweep(tmp_path) and not scratch.exists()
+        for age_h, is_swept in (23, False), (25, True):
+            os.utime(scratch, (0, time.time() - age_h * 3600))
+            assert sweep(tmp_path) == is_swept and scratch.exists() != is_swept
