@@ -128,6 +128,11 @@ def reach(folder: Path) -> tuple[Path | None, str]:
     return None, str(folder)
 
 
+def memory_bytes() -> int:
+    """Return the most memory that a process can get, for a system that has no /proc/meminfo."""
+    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+
+
 def allow_open_files(wanted: int) -> int:
     """Raise the limit of open files as far as this process may, and return it."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

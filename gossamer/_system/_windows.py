@@ -157,6 +157,10 @@ def reach(folder: Path) -> tuple[Path | None, str]:
     return folder, "."  # main() gets only those characters that the system's code page has
 
 
+def memory_bytes() -> int:
+    return int(win32api.GlobalMemoryStatusEx()["AvailPageFile"])  # This counts the free RAM too.
+
+
 def allow_open_files(wanted: int) -> int:
     return max(wanted, 8192)  # the C library's, which cannot be changed
 

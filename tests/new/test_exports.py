@@ -335,7 +335,7 @@ def free_memory(monkeypatch):
         Path("memory.max").write_text(f"{container}\n")
 
     monkeypatch.setattr(memory, "_MEMINFO", Path("meminfo"))
-    monkeypatch.setattr(memory, "_CONTAINER_LIMITS", [Path("missing"), Path("memory.max")])
+    monkeypatch.setattr(memory, "cgroup_folders", lambda controller: [Path("missing"), Path()])
     return set_to
 
 
