@@ -16,6 +16,7 @@ import numpy as np
 
 from gossamer._util.formats import check_format
 from gossamer._util.interface import Interface
+from gossamer._util.packed import check_unpacked, unpacked_bytes
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
@@ -46,6 +47,7 @@ def kept_job(path: Path, experiment: Experiment) -> Job:
     """
     if not path.exists():
         return _with_few_samples(job_of(experiment, deal(experiment)))
+    check_unpacked(unpacked_bytes(path), path)
     try:
         with path.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
             about = json.loads(file["about"].item())

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 FLOAT32_MAX: Final = float(np.finfo(np.float32).max)
+_PIECE_VALUES: Final = 1 << 14
 
 
 @dataclass(frozen=True, eq=False)
@@ -50,17 +52,30 @@ def standardized(
     return np.array([(value - mean) / deviation for value in values], kind)
 
 
-def moments(values: Sequence[float]) -> tuple[float, float]:
+def row_blocks(x: NDArray[Any]) -> Iterator[slice]:
+    """Divide the rows of an array into blocks whose copies are small."""
+    step = max(1, _PIECE_VALUES // max(1, math.prod(x.shape[1:])))
+    return (slice(first, first + step) for first in range(0, len(x), step))
+
+
+def moments(values: Sequence[float] | NDArray[Any]) -> tuple[float, float]:
     """Return the mean and the standard deviation; 1 in the place of 0."""
     # fsum is exact: no machine's way of summing shows in the features' bits.
-    mean = math.fsum(values) / len(values)
-    return mean, math.sqrt(math.fsum((value - mean) ** 2 for value in values) / len(values)) or 1.0
+    mean = math.fsum(_floats(values)) / len(values)
+    return mean, math.sqrt(math.fsum((value - mean) ** 2 for value in _floats(values)) / len(values)) or 1.0
+
+
+def _floats(values: Sequence[float] | NDArray[Any]) -> Iterator[float]:
+    """Iterate over Python's floats without a list of them all, which takes 32 bytes for each."""
+    if not isinstance(values, np.ndarray):
+        return iter(values)
+    return chain.from_iterable(values[rows].astype(np.float64).tolist() for rows in row_blocks(values))
 
 
 def global_moments(x: NDArray[Any]) -> tuple[float, float]:
     """Return the mean and the standard deviation of all values of [n, d]; 1 in the place of 0."""
     if x.dtype != np.uint8:
-        return moments(x.ravel().tolist())
+        return moments(x.ravel())
     total = int(x.sum(dtype=np.uint64))
-    squares = int(np.square(x, dtype=np.uint16).sum(dtype=np.uint64))
+    squares = sum(int(np.square(x[rows], dtype=np.uint16).sum(dtype=np.uint64)) for rows in row_blocks(x))
     return total / x.size, math.sqrt(squares * x.size - total**2) / x.size or 1.0

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.packed import check_unpacked, unpacked_bytes
 from gossamer.codegen._formats.channels import arranged_samples, check_axes
 from gossamer.codegen._inspection import host
 from gossamer.codegen.export import compile_file
@@ -30,6 +31,7 @@ class Samples:
 
 def read_arrays(path: Path, mend: str) -> dict[str, Array]:
     """Read the arrays of an .npz by name; the only one of an .npy is x. Raises ModelError."""
+    check_unpacked(unpacked_bytes(path), path)
     try:
         stored = np.load(path, allow_pickle=False)
         if isinstance(stored, np.ndarray):

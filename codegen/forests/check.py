@@ -18,6 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.installing import pip_install
+from gossamer._util.packed import check_unpacked, unpacked_bytes
 from gossamer.codegen._inspection.check import Outcome
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram
@@ -49,6 +50,7 @@ Library = Callable[[Array], Answers]
 def read_features(path: Path, program: ForestProgram) -> Array:
     """Return x of an .npz as the C function takes it. Raises ForestError."""
     mend = "save it as numpy.savez(FILE, x=features), one row per sample"
+    check_unpacked(unpacked_bytes(path), path)
     try:
         with np.load(path, allow_pickle=False) as stored:
             x = np.asarray(stored["x"])

@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 from pydantic import AfterValidator, BeforeValidator, Field
 
 from gossamer._util.git import LINE_ENDS
+from gossamer._util.packed import FILE_BYTES_MAX
 from gossamer.errors import Problem
 from gossamer.experiment._annotations import BOX_FORMATS, list_images
 from gossamer.experiment._data_formats import FORMATS, WORKBOOK_FIX, WORKBOOKS, Format, kind_of_all
 from gossamer.experiment._editors import checked_as
 from gossamer.experiment._explain import Finding
-from gossamer.experiment._limits import FILE_BYTES_MAX
+from gossamer.experiment._limits import has_long_first_line, long_line
 from gossamer.experiment._patterns import folder_numbers, matching, unpaired
 from gossamer.experiment._section import NodeId, Section
 
@@ -450,6 +451,8 @@ def _mismatches(
         if path.is_file() and (size := path.stat().st_size) > FILE_BYTES_MAX:
             mend = "keep fewer of its samples"
             yield Problem(str(path), "", f"has {size:,} bytes, but the limit is {FILE_BYTES_MAX:,}", mend)
+        elif found.kind == "csv" and has_long_first_line(path):  # Hashing such a file would take seconds.
+            yield Problem(str(path), "", *long_line(1))
     if not all(map(os.path.exists, found.files)):
         return  # The caller names the missing file.
     if found.is_by_file and len(found.file or ()) == 1:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from gossamer._util.memory import check_memory
+from gossamer._util.packed import too_large
 from gossamer.errors import Problem
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Dataset, HoldOut
@@ -21,7 +21,7 @@ from gossamer.models.files._blocks import (
     in_blocks,
     sheet_table,
 )
-from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes, too_large
+from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes
 from gossamer.models.files._check import check
 from gossamer.models.files._cifar import read_cifar
 from gossamer.models.files._csv import first_cells, memory_to_read
@@ -64,6 +64,7 @@ from gossamer.models.files._sheet import Row, Sheet, find_sheet
 from gossamer.models.files._tables import read_tables
 from gossamer.models.files._test_rows import Order, choose_tests, places_of
 from gossamer.models.files._text import Text, find_text, start_of
+from gossamer.models.files._widths import check_file_width
 from gossamer.spec._tasks import TaskDefinition, task_of
 from gossamer.spec.constants import Task
 
@@ -102,6 +103,7 @@ __all__ = [
     "as_shown",
     "bare",
     "by_class",
+    "check_file_width",
     "check_size",
     "choose_tests",
     "clocks",
@@ -179,6 +181,7 @@ def read(
     public: HoldOut | None = None,
     *,
     is_task_open: bool = False,
+    features_max: int | None = None,
 ) -> tuple[Dataset | None, list[Problem]]:
     """Read the files of [data] and check every sample.
 
@@ -187,11 +190,13 @@ def read(
     `purpose` asks for independent test rows where [data] leaves the choice open.
     `public` finds the only samples to which a private run may fit anything.
     `is_task_open` says that the labels are classes only by default, so that numbers which may be none are refused.
+    `features_max` is the most that the model's kind of input can take. Wider samples are refused unread.
 
     Returns: the data set and everything that is wrong with the files. Where something is, the data set serves only to
     be held against a model; there is none if too little could be read for that.
     """
-    return read_noting(Findings(str(Path(data.files[0])), is_task_open=is_task_open), data, room, task, purpose, public)
+    findings = Findings(str(Path(data.files[0])), is_task_open=is_task_open, features_max=features_max)
+    return read_noting(findings, data, room, task, purpose, public)
 
 
 def read_noting(
@@ -211,6 +216,8 @@ def read_noting(
     # A dropped row would shift the labels of another file, or change a private run's shards and sampling rate.
     findings.may_drop_garbled = public is None and not data.label_files
     try:
+        for file in data.files if data.kind == "csv" else ():
+            check_file_width(Path(file), findings)
         contents = read_bytes(data.files, data.sha256, findings)
         if room is not None and data.kind == "csv":
             room.check(contents[0], findings)
@@ -220,6 +227,7 @@ def read_noting(
             raw = read_tables(contents, data, findings, labels)
         else:
             raw = _parse(data, contents, findings, labels)
+        del contents
         if data.is_by_file:
             raw = with_file_groups(raw, data)
         dataset = check(
@@ -245,10 +253,11 @@ def _labels(data: DataSection, task: TaskDefinition | None) -> Labels:
     return Labels.CLASSES if data.deals_classes else Labels.UNUSED
 
 
-def _parse(data: DataSection, contents: Sequence[bytes], findings: Findings, labels: Labels) -> Raw:
+def _parse(data: DataSection, contents: list[bytes], findings: Findings, labels: Labels) -> Raw:
     match data.kind:
-        case "npz":
-            return read_several(contents, data, findings, lambda one: read_npz(one, data, findings, labels))
+        case "npz":  # Each file's bytes are freed as soon as its arrays are read.
+            places = range(len(contents))
+            return read_several(places, data, findings, lambda _: read_npz(contents.pop(0), data, findings, labels))
         case "leaf":
             return read_several(contents, data, findings, lambda one: read_leaf(one, data, findings, labels))
         case "idx":

@@ -13,15 +13,14 @@ from pathlib import Path
 from typing import IO, Final, cast
 
 from gossamer._util.memory import check_memory
+from gossamer._util.packed import FEWER, FILE_BYTES_MAX, GZIP_START, stated_bytes, unpacked_bytes
 from gossamer.errors import RunError
-from gossamer.experiment import FILE_BYTES_MAX, has_digest
+from gossamer.experiment import has_digest
 from gossamer.models.files._findings import Findings, UnreadableError
 
 BYTES_MAX: Final = FILE_BYTES_MAX
 _PIECE_BYTES: Final = 1 << 20
 _HELD_BYTES: Final = 1 << 27  # A longer stream is measured before it is kept in memory.
-_FEWER: Final = "keep fewer of its samples"
-_GZIP: Final = b"\x1f\x8b"
 
 
 def read_bytes(files: Sequence[str], sha256: str | None, findings: Findings) -> list[bytes]:
@@ -53,7 +52,7 @@ def read_bytes(files: Sequence[str], sha256: str | None, findings: Findings) -> 
 def open_unpacked(path: Path) -> IO[bytes]:
     """Open a file as a stream, unpacked if it is gzipped. Raises: OSError; reading also EOFError, zlib.error."""
     with path.open("rb") as stream:
-        is_packed = stream.read(len(_GZIP)) == _GZIP
+        is_packed = stream.read(len(GZIP_START)) == GZIP_START
     return cast("IO[bytes]", gzip.open(path)) if is_packed else path.open("rb")
 
 
@@ -61,16 +60,14 @@ def check_size(path: Path) -> int:
     """Return a file's unpacked size without holding it in memory. Raises: RunError if it exceeds the limit."""
     size = path.stat().st_size
     with suppress(OSError, EOFError, zlib.error), open_unpacked(path) as stream:  # Its reader reports any damage.
-        size = stream.seek(BYTES_MAX + 1) if isinstance(stream, gzip.GzipFile) and size <= BYTES_MAX else size
+        if isinstance(stream, gzip.GzipFile) and size <= BYTES_MAX:
+            size = stream.seek(_HELD_BYTES)
+            if size == _HELD_BYTES:  # A short file that was cut states a random size, so only a long one is believed.
+                stated = unpacked_bytes(path)
+                size = stated if stated > BYTES_MAX else stream.seek(BYTES_MAX + 1)
     if size > BYTES_MAX:
-        raise RunError(f"exceeds the limit of {BYTES_MAX:,} bytes", str(path), _FEWER)
+        raise RunError(f"exceeds the limit of {BYTES_MAX:,} bytes", str(path), FEWER)
     return size
-
-
-def too_large(error: MemoryError) -> tuple[str, str]:
-    """Return the problem and its fix for data that do not fit the memory."""
-    amount = f" ({error})" if str(error).startswith("about") else ""
-    return f"reading it needs more memory than is free{amount}", f"{_FEWER}, or use a computer with more"
 
 
 def _bounded(file: str, findings: Findings) -> bytes:
@@ -82,9 +79,9 @@ def _bounded(file: str, findings: Findings) -> bytes:
 
 
 def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
-    if content[:2] != _GZIP:
+    if content[:2] != GZIP_START:
         return content
-    stated_bytes = int.from_bytes(content[-4:], "little")  # This is modulo 4 GiB, and garbage in a truncated file.
+    stated = stated_bytes(io.BytesIO(content))
     try:
         with gzip.GzipFile(fileobj=io.BytesIO(content)) as stream:
             pieces, size = [], 0
@@ -92,11 +89,13 @@ def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
                 size += len(piece)
                 if size <= _HELD_BYTES:
                     pieces.append(piece)
-                if size > BYTES_MAX or (size > _HELD_BYTES and stated_bytes > BYTES_MAX):
+                if size > BYTES_MAX or (size > _HELD_BYTES and stated > BYTES_MAX):
                     return _too_large(file, findings)
+                if size - len(piece) <= _HELD_BYTES < size:
+                    pieces.clear()
+                    check_memory(stated)
             if size <= _HELD_BYTES:
                 return b"".join(pieces)
-            pieces.clear()
             check_memory(size)
             stream.rewind()
             return stream.read(size)
@@ -106,5 +105,5 @@ def _unpacked(file: str, content: bytes, findings: Findings) -> bytes:
 
 
 def _too_large(file: str, findings: Findings) -> bytes:
-    findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", _FEWER)
+    findings.say(f"{Path(file).name} has over {BYTES_MAX:,} bytes", FEWER)
     return b""

@@ -115,11 +115,14 @@ def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
 
 def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
     """Return the features with 0 where there is no finite float32, and note where that is."""
-    if raw.x.dtype == np.uint8 or -FLOAT32_MAX <= raw.x.min(initial=0) <= raw.x.max(initial=0) <= FLOAT32_MAX:
+    if (
+        raw.x.dtype == np.uint8
+        or -FLOAT32_MAX <= float(raw.x.min(initial=0)) <= float(raw.x.max(initial=0)) <= FLOAT32_MAX
+    ):
         return raw.x
     missing = np.isnan(raw.x)
     infinite = np.isinf(raw.x)
-    large = ~infinite & (np.abs(raw.x) > FLOAT32_MAX)
+    large = ~infinite & (np.abs(raw.x) > np.float64(FLOAT32_MAX))
     or_column = findings.remedies.or_name_features if raw.guessed and not raw.axes else ""
     for wrong, what, mend in (
         (missing, "no value", f"fill in or leave out these samples{or_column}"),

@@ -144,7 +144,7 @@ def _mark(sheet: Sheet, columns: Columns, data: DataSection, findings: Findings)
     """Return the file's decimal mark. Raises: UnreadableError where it cannot be told."""
     if data.decimal != "auto":
         return data.decimal
-    places = [sheet.names.index(name) for name in (*columns.features, *columns.targets)]
+    places = [sheet.places[name] for name in (*columns.features, *columns.targets)]
     return sheet.mark(places, findings.remedies.option("decimal"), findings)
 
 
@@ -174,7 +174,7 @@ class _Table:
         findings.unit, findings.rows = "line", self._lines
         self._width = len(sheet.names)
         self._previous: Sequence[str] = ["0"] * self._width
-        self._features = [sheet.names.index(name) for name in columns.features]
+        self._features = [sheet.places[name] for name in columns.features]
         self._others = {name: sheet.names.index(name) for name in columns.others}
         self._words: dict[str, list[str | None]] = {name: [] for name in self._others}
         self._aside = aside

@@ -24,7 +24,8 @@ def series_of(raw: Raw, groups: NDArray[np.int64] | None = None) -> list[Series]
         return []
     groups = raw.file_numbers if groups is None else groups
     names = raw.names or [roles.feature_name(bare(name)) for name in raw.columns]
-    return [Series(name, values, groups) for name, values in zip(names, raw.x.T, strict=False)]
+    is_widened = raw.x.dtype != np.uint8
+    return [Series(name, values, groups, is_widened=is_widened) for name, values in zip(names, raw.x.T, strict=False)]
 
 
 def why_no_features(

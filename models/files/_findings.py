@@ -56,6 +56,7 @@ class Findings:
     empty_columns: Collection[str] = ()  # They are no features.
     is_task_open: bool = False  # Nobody has said whether the labels are classes, so the reader checks that.
     label_kind: LabelKind = LabelKind.CLASSES  # The result of that check.
+    features_max: int | None = None  # Samples with more features are refused before they are read.
 
     def say(self, what: str, mend: str | None = None) -> None:
         """Note what is wrong with the file as a whole."""
@@ -88,6 +89,7 @@ class Findings:
             may_drop_garbled=self.may_drop_garbled,
             is_new_project=self.is_new_project,
             is_task_open=self.is_task_open,
+            features_max=self.features_max,
         )
 
     def adopt(self, other: Findings) -> None:

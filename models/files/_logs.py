@@ -72,7 +72,7 @@ def find_times(raw: Raw, sources: NDArray[np.int64]) -> NDArray[np.float64] | No
 
 def _calendar(raw: Raw) -> NDArray[np.float64] | None:
     """Return numbers that rise with the date, if its parts are features of their own."""
-    parts = {column.name.lower(): column.values for column in series_of(raw)}
+    parts = {column.name.lower(): column.values for column in series_of(raw) if column.name.lower() in _CALENDAR}
     if not parts.keys() >= set(_CALENDAR[:3]):
         return None
     dates = sum(parts.get(name, 0) * np.float64(100.0**-place) for place, name in enumerate(_CALENDAR))

@@ -54,7 +54,7 @@ def nested_values(pa: Any, name: str, column: Any, findings: Findings) -> NDArra
     try:
         if pa.types.is_struct(column.type):
             cells = (cell for chunk in column.chunks for cell in chunk.to_pylist())
-            values: NDArray[Any] = pixels_of(cells, changes)
+            values: NDArray[Any] = pixels_of(cells, changes, findings.features_max)
         else:
             values = _flattened(pa, column.combine_chunks())
     except ValueError as error:

@@ -12,17 +12,21 @@ import numpy as np
 from numpy.lib import format as npy
 from numpy.typing import NDArray
 
+from gossamer._util.memory import check_memory
+from gossamer._util.packed import FEWER, beyond_limit
 from gossamer.experiment import DataSection
 from gossamer.models.files._bytes import BYTES_MAX
 from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._raw import Labels, Raw, label_names
+from gossamer.models.files._widths import check_features
 
 # What numpy and zipfile raise for damaged files, as fuzzing found.
 _DAMAGED: Final = (
-    *(ValueError, TypeError, KeyError, SyntaxError, EOFError, OSError, OverflowError, MemoryError, RuntimeError),
+    *(ValueError, TypeError, KeyError, SyntaxError, EOFError, OSError, OverflowError, RuntimeError),
     *(zipfile.BadZipFile, zlib.error),
 )
 COLUMNS_SUFFIX: Final = "_columns"  # `x_columns` may name the columns of `x`.
+_PIECE_BYTES: Final = 1 << 18
 _AGAIN: Final = "write it with numpy.savez(FILE, x=..., y=...)"
 
 
@@ -52,7 +56,7 @@ def read_npz(content: bytes, data: DataSection, findings: Findings, labels: Labe
     axes, x = x.shape[1:], x.reshape(len(x), -1)
     findings.rows = range(len(x))
     return Raw(
-        x=x.astype(np.uint8 if x.dtype in (np.uint8, np.bool_) else np.float64),
+        x=x,
         columns=[f"feature {number}" for number in range(x.shape[1])],
         y=arrays["label"].tolist() if "label" in arrays else [],
         parts=arrays["split"].tolist() if "split" in arrays else None,
@@ -71,7 +75,7 @@ def _column_names(content: bytes, feature: str, width: int, findings: Findings) 
     name = feature + COLUMNS_SUFFIX
     if f"{name}.npy" not in zipfile.ZipFile(io.BytesIO(content)).namelist():
         return []
-    names = _arrays(content, {"features": name}, findings)["features"]
+    names = _arrays(content, {"columns": name}, findings)["columns"]
     return list(map(str, names)) if names.shape == (width,) else []
 
 
@@ -91,6 +95,12 @@ def _arrays(content: bytes, wanted: dict[str, str], findings: Findings) -> dict[
     except _DAMAGED as error:
         findings.say(f"is not an .npz file: {error}", _AGAIN)
         raise UnreadableError from error
+    sizes = (
+        archive.getinfo(f"{name}.npy").file_size for name in wanted.values() if f"{name}.npy" in archive.namelist()
+    )
+    if (size_bytes := sum(sizes)) > BYTES_MAX:
+        findings.say(beyond_limit(size_bytes), FEWER)
+        raise UnreadableError
     found = {}
     for key, name in wanted.items():
         if name not in names:
@@ -98,7 +108,7 @@ def _arrays(content: bytes, wanted: dict[str, str], findings: Findings) -> dict[
             findings.say(f"there is no array {name!r}", mend)
             continue
         try:
-            found[key] = _array(archive, f"{name}.npy")
+            found[key] = _array(archive, f"{name}.npy", findings, is_features=key == "features")
         except _DAMAGED as error:
             findings.say(f"array {name!r} cannot be read: {str(error) or type(error).__name__}", _AGAIN)
     if findings:
@@ -106,24 +116,37 @@ def _arrays(content: bytes, wanted: dict[str, str], findings: Findings) -> dict[
     return found
 
 
-def _array(archive: zipfile.ZipFile, name: str) -> NDArray[Any]:
-    """Read one array. Its header is believed only where the bytes are there."""
-    with archive.open(name) as packed:
-        content = packed.read(BYTES_MAX + 1)
-    if len(content) > BYTES_MAX:
-        raise ValueError(f"it has over {BYTES_MAX:,} bytes")
-    stream = io.BytesIO(content)
-    version = npy.read_magic(stream)
-    if version not in ((1, 0), (2, 0)):
-        raise ValueError(f"format {version[0]}.{version[1]} is not known")
-    read_header = npy.read_array_header_1_0 if version == (1, 0) else npy.read_array_header_2_0
-    shape, by_columns, kind = read_header(stream)
-    if kind.hasobject:
-        raise ValueError("it holds Python objects; allowed numbers or words")
-    rest = len(content) - stream.tell()
-    if min(shape, default=0) < 0 or math.prod(shape) * kind.itemsize != rest:
-        raise ValueError(
-            f"its header declares {list(shape)} values of {kind.itemsize} bytes, but the data has {rest:,} bytes"
-        )
-    values = np.frombuffer(content, kind, offset=stream.tell())
+def _array(archive: zipfile.ZipFile, name: str, findings: Findings, *, is_features: bool) -> NDArray[Any]:
+    """Read one array in pieces, after its header has shown that it fits. Raises: UnreadableError, MemoryError."""
+    with archive.open(name) as stream:
+        version = npy.read_magic(stream)
+        if version not in ((1, 0), (2, 0)):
+            raise ValueError(f"format {version[0]}.{version[1]} is not known")
+        read_header = npy.read_array_header_1_0 if version == (1, 0) else npy.read_array_header_2_0
+        shape, by_columns, kind = read_header(stream)
+        if kind.hasobject:
+            raise ValueError("it holds Python objects; allowed numbers or words")
+        count, rest = math.prod(shape), archive.getinfo(name).file_size - stream.tell()
+        if min(shape, default=0) < 0 or count * kind.itemsize != rest:
+            raise ValueError(
+                f"its header declares {list(shape)} values of {kind.itemsize} bytes, but the data has {rest:,} bytes"
+            )
+        held = _feature_type(kind) if is_features else kind
+        if is_features:
+            check_features(math.prod(shape[1:]), findings)
+        # Features are copied once when they are scaled, and every other value becomes a Python object.
+        copy_bytes = (1 if held == np.uint8 else 4) if is_features else 16
+        check_memory(count * (held.itemsize + copy_bytes))
+        values = np.empty(count, held)
+        step = max(1, _PIECE_BYTES // max(1, kind.itemsize))
+        for first in range(0, count, step):
+            piece = values[first : first + step]
+            piece[:] = np.frombuffer(stream.read(len(piece) * kind.itemsize), kind, len(piece))
     return values.reshape(shape, order="F" if by_columns else "C")
+
+
+def _feature_type(kind: np.dtype[Any]) -> np.dtype[Any]:
+    """Return the type in which features are held: their own if float64 has all its values, and else float64."""
+    if kind.kind == "b":
+        return np.dtype(np.uint8)
+    return np.dtype(np.float64) if kind.kind in "uif" and kind.itemsize > 4 else kind.newbyteorder("=")

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer._util.installing import install_extra
+from gossamer._util.memory import check_memory
+from gossamer._util.packed import FEWER, beyond_limit
 from gossamer.models.files._aside import Aside
 from gossamer.models.files._blocks import BLOCK_ROWS, Block, Cells, Table
 from gossamer.models.files._bytes import BYTES_MAX
@@ -18,6 +20,10 @@ from gossamer.models.files._findings import Findings, UnreadableError
 from gossamer.models.files._nested import feature_names, is_nested, nested_values, with_nested
 from gossamer.models.files._raw import Columns, Raw, Request
 from gossamer.models.files._sheet import LOOKED_AT
+from gossamer.models.files._widths import check_features
+
+_VALUE_BYTES: Final = {"BOOLEAN": 1, "INT32": 4, "FLOAT": 4}
+_COPIES_BYTES: Final = 16  # Each number becomes a float64 in its column, and again in the array of all features.
 
 
 def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
@@ -28,9 +34,7 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         texts = [field.name for field in file.schema_arrow if not _is_number(pa, field.type)]
         columns = Columns.of(file.schema_arrow.names, data, findings, texts, labels=labels)
         columns = with_nested(pa, file.schema_arrow, columns, data, findings)
-        if file.metadata.num_rows * len(columns.all) * 8 > BYTES_MAX:
-            findings.say(f"has {file.metadata.num_rows:,} rows", f"allowed {BYTES_MAX:,} bytes in all")
-            raise UnreadableError
+        _check_size(file, columns, findings)
         table = file.read(columns=list(columns.all), use_threads=False)
         aside = _aside(pa, file, columns)
     findings.rows = range(table.num_rows)
@@ -54,6 +58,30 @@ def read_table(content: bytes, request: Request, findings: Findings) -> Raw:
         nested=any(own.ndim > 1 for own in values),
     )
     return aside.added_to(raw)
+
+
+def _check_size(file: Any, columns: Columns, findings: Findings) -> None:
+    """Judge the columns to be read by the file's metadata. Raises: UnreadableError, MemoryError."""
+    metadata, wanted, features = file.metadata, set(columns.all), set(columns.features)
+    unpacked_bytes = needed_bytes = feature_values = 0
+    for place in range(metadata.num_columns):
+        leaf = metadata.schema.column(place)
+        name = leaf.path if leaf.path in wanted else leaf.path.partition(".")[0]  # Lists and images have longer paths.
+        if name not in wanted:
+            continue
+        chunks = [metadata.row_group(group).column(place) for group in range(metadata.num_row_groups)]
+        values = sum(chunk.num_values for chunk in chunks)
+        is_byte = leaf.converted_type == "UINT_8"
+        size_bytes = values * (1 if is_byte else _VALUE_BYTES.get(leaf.physical_type, 8))
+        size_bytes = max(size_bytes, sum(chunk.total_uncompressed_size for chunk in chunks))
+        unpacked_bytes += size_bytes
+        needed_bytes += size_bytes + values * (2 if is_byte else _COPIES_BYTES)
+        feature_values += values if name in features else 0
+    if unpacked_bytes > BYTES_MAX:
+        findings.say(beyond_limit(unpacked_bytes), FEWER)
+        raise UnreadableError
+    check_features(feature_values // max(1, metadata.num_rows), findings)
+    check_memory(needed_bytes)
 
 
 def _aside(pa: Any, file: Any, columns: Columns) -> Aside:
@@ -108,6 +136,8 @@ def _pyarrow(findings: Findings) -> Iterator[tuple[Any, Any]]:
         raise UnreadableError from error
     try:
         yield pa, parquet
+    except MemoryError:  # That of pyarrow is an ArrowException too, but the file is not at fault.
+        raise
     except (pa.ArrowException, OSError, ValueError) as error:
         findings.say(f"is not a .parquet file: {str(error).splitlines()[0]}", "write it again")
         raise UnreadableError from error

@@ -12,11 +12,14 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.memory import check_memory
 from gossamer.models.files._bytes import BYTES_MAX
 
 if TYPE_CHECKING:
     from PIL.Image import Image
 
+PIXELS_MAX: Final = 178_956_970  # Pillow opens no larger picture.
+_DECODED_BYTES: Final = 11  # A pixel takes 4 bytes in Pillow, as many in its converted copy, and 3 in the array.
 _FORMATS: Final = ("JPEG", "PNG", "BMP", "GIF", "WEBP", "TIFF", "PPM")
 _GREY: Final = ("1", "L", "LA")
 _DEEP: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
@@ -24,6 +27,10 @@ _DEEP: Final = ("I", "F")  # how Pillow's modes of more than 8 bits begin
 
 class PictureError(Exception):
     """Report a picture that cannot be decoded."""
+
+
+class _TooLargeError(PictureError):
+    """Report a picture with too many pixels."""
 
 
 @contextmanager
@@ -44,7 +51,9 @@ def opened_picture(source: bytes | Path, more_formats: tuple[str, ...] = ()) -> 
             yield opened
     except UnidentifiedImageError as error:
         raise PictureError("is not a picture, or its header is damaged") from error
-    except (OSError, ValueError, SyntaxError, TypeError, EOFError, RuntimeError, Image.DecompressionBombError) as error:
+    except Image.DecompressionBombError as error:
+        raise _TooLargeError(f"has more pixels than the limit of {PIXELS_MAX:,}") from error
+    except (OSError, ValueError, SyntaxError, TypeError, EOFError, RuntimeError) as error:
         raise PictureError(f"is a damaged picture: {str(error).strip()}") from error
 
 
@@ -74,14 +83,15 @@ def is_picture(value: Any) -> bool:
     return "bytes" in value if isinstance(value, Mapping) else hasattr(value, "getbands")
 
 
-def pixels_of(pictures: Iterable[Any], changes: list[str]) -> NDArray[np.uint8]:
+def pixels_of(pictures: Iterable[Any], changes: list[str], features_max: int | None = None) -> NDArray[np.uint8]:
     """Return images of one size as [n, height, width, channels]: grey if all are, else RGB. See `as_shown`.
 
+    An encoded image with more pixels than `features_max` is not decoded.
     Raises: ValueError with what is wrong and the fix.
     """
     arrays: list[NDArray[np.uint8]] = []
     for row, picture in enumerate(pictures):
-        arrays.append(_pixels(picture, row, changes))
+        arrays.append(_pixels(picture, row, changes, features_max))
         (height, width, _), (first_height, first_width, _) = arrays[-1].shape, arrays[0].shape
         if (height, width) != (first_height, first_width):
             what = f"row {row} has {width} x {height} pixels, and row 0 has {first_width} x {first_height}"
@@ -93,7 +103,7 @@ def pixels_of(pictures: Iterable[Any], changes: list[str]) -> NDArray[np.uint8]:
     return np.stack(full) if full else np.zeros((0, 1, 1, 1), np.uint8)
 
 
-def _pixels(picture: Any, row: int, changes: list[str]) -> NDArray[np.uint8]:
+def _pixels(picture: Any, row: int, changes: list[str], features_max: int | None) -> NDArray[np.uint8]:
     from PIL import ImageOps
 
     if picture is None:
@@ -104,7 +114,13 @@ def _pixels(picture: Any, row: int, changes: list[str]) -> NDArray[np.uint8]:
             raise ValueError(f"row {row} has only the path of its image", mend)
         try:
             with opened_picture(picture["bytes"]) as opened:
+                width, height = opened.size
+                if features_max is not None and width * height > features_max:
+                    raise _TooLargeError(f"has {width} x {height} pixels, but the limit is {features_max:,} features")
+                check_memory(_DECODED_BYTES * width * height)
                 picture = ImageOps.exif_transpose(opened)
+        except _TooLargeError as error:
+            raise ValueError(f"the image in row {row} {error}", "scale the images down") from error
         except PictureError as error:
             raise ValueError(f"row {row} has no image that can be decoded", "leave out this sample") from error
     colours = 1 if picture.mode in _GREY or picture.mode.startswith(_DEEP) else 3

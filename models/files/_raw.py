@@ -51,8 +51,9 @@ class Request:
 
 @dataclass(frozen=True, eq=False)
 class Raw:
-    """Hold features [n, d], uint8 or float64 with NaN where there was none, and what else a file says of its samples.
+    """Hold features [n, d], with NaN where there was none, and what else a file says of its samples.
 
+    Features are uint8 or float64. Those of an array keep a narrower type, and are widened piece by piece.
     Labels, parts and groups are [n], of whatever type the file has them; None where a value is missing.
     `classes` is how many there are, where the format says so. `guessed` tells that the features are all columns that
     are nothing else; `left` names the columns that are not used, and why. `targets` are float64 [n] or

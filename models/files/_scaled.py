@@ -14,7 +14,7 @@ from gossamer._util.text import counted
 from gossamer.experiment import DataSection
 from gossamer.models._dataset import Confirmation
 from gossamer.models._error_codes import code_limits, codes_by_column, error_codes, without
-from gossamer.models._scaling import FLOAT32_MAX, Scaling, global_moments, moments
+from gossamer.models._scaling import FLOAT32_MAX, Scaling, global_moments, moments, row_blocks
 from gossamer.models.files._findings import Findings
 from gossamer.models.files._raw import Raw
 from gossamer.spec._tasks import TaskDefinition
@@ -53,7 +53,7 @@ def scale_features(
     inspected: _Rows = fitted if is_private else slice(None)  # These rows show the kind of scaling and the error codes.
     features, scale, scaling = _scaled(x, raw, _scaling_of(x[inspected], data, task), inspected, fitted, findings)
     if is_private and scaling is not None:  # A private value may lie far outside those that were fitted.
-        features = features.clip(-FLOAT32_MAX, FLOAT32_MAX)
+        features.clip(-FLOAT32_MAX, FLOAT32_MAX, out=features)
     if features.dtype == np.uint8 and scale == _BYTE:
         scale = _of_few_values(features[inspected], data, findings)
     offset = 0.0
@@ -72,7 +72,15 @@ def _scaling_of(x: NDArray[Any], data: DataSection, task: TaskDefinition | None)
         return "bytes"
     if task is None or not task.has_grid:
         return "standard"
-    return "bytes" if x.min() >= 0 and 1 < x.max() <= 255 and (x == np.floor(x)).all() else "none"
+    return "bytes" if x.max() > 1 and _are_bytes(x) else "none"
+
+
+def _are_bytes(x: NDArray[Any]) -> bool:
+    return not any(_is_no_byte(x[rows]).any() for rows in row_blocks(x))
+
+
+def _is_no_byte(x: NDArray[Any]) -> NDArray[np.bool_]:
+    return np.asarray((x < 0) | (x > 255) | (x != np.floor(x)))
 
 
 def _scaled(
@@ -91,18 +99,23 @@ def _scaled(
             return x, 1.0, None  # They stay bytes, which the model scales and shifts.
         case "sample" if x.shape[1] == 1:
             findings.say("has one feature, which data.scaling = 'sample' would turn into 0", "choose 'standard'")
-    values = x.astype(np.float64)
-    how = _fitted(scaling, values, inspected, fitted, findings, raw)
+    how = _fitted(scaling, x, inspected, fitted, findings, raw)
+    features = np.empty(x.shape, np.float32)
     with np.errstate(over="ignore"):  # Infinite features are clipped or refused later.
-        return how.apply(values), 1.0, how
+        for rows in row_blocks(x):
+            features[rows] = how.apply(x[rows].astype(np.float64))
+    return features, 1.0, how
 
 
-def _fitted(scaling: str, values: F64, inspected: _Rows, fitted: _Rows, findings: Findings, raw: Raw) -> Scaling:
+def _fitted(
+    scaling: str, values: NDArray[Any], inspected: _Rows, fitted: _Rows, findings: Findings, raw: Raw
+) -> Scaling:
     """Fit a scaling to the rows `fitted`, without the error codes that the rows `inspected` show."""
     width = values.shape[1]
     if scaling == "sample":
         return Scaling(np.zeros(width), np.ones(width), by_sample=True)
-    shown, used, names = values[inspected], values[fitted], raw.columns
+    used, names = values[fitted], raw.columns
+    shown = used if inspected is fitted else values[inspected]
     codes = codes_by_column(shown)
     if scaling == "global":  # All features count as one column, in which a code must be a lone value too.
         shown, used, names = shown.reshape(-1, 1), used.reshape(-1, 1), ["the features"]
@@ -113,7 +126,8 @@ def _fitted(scaling: str, values: F64, inspected: _Rows, fitted: _Rows, findings
         readings = without(codes[at], column) if at in codes else column
         if not len(readings):  # The sensor works only in the test rows.
             readings = column.clip(*code_limits(shown, {at: codes[at]})[:, at])
-        constants[:, at] = (readings.min(), np.ptp(readings) or 1) if scaling == "range" else moments(readings.tolist())
+        least, greatest = float(readings.min()), float(readings.max())
+        constants[:, at] = (least, greatest - least or 1) if scaling == "range" else moments(readings)
     shift, divisor = np.broadcast_to(constants, (2, width)).copy()
     if not codes:
         return Scaling(shift, divisor)
@@ -144,7 +158,9 @@ def _of_few_values(x: NDArray[np.uint8], data: DataSection, findings: Findings) 
 def _bytes(x: NDArray[Any], raw: Raw, findings: Findings) -> NDArray[np.uint8]:
     if x.dtype == np.uint8:
         return x
-    wrong = (x < 0) | (x > 255) | (x != np.floor(x))
+    if _are_bytes(x):
+        return x.astype(np.uint8)
+    wrong = _is_no_byte(x)
     for column in np.flatnonzero(wrong.any(axis=0)).tolist():
         rows = np.flatnonzero(wrong[:, column]).tolist()
         findings.at(raw.columns[column], rows, "no whole number 0 .. 255", "choose another data.scaling than 'bytes'")

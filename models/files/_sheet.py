@@ -54,6 +54,11 @@ class Sheet:
         names = self.names if rows else ()
         return {name: [row[place] for row in rows if place < len(row)] for place, name in enumerate(names)}
 
+    @cached_property
+    def places(self) -> dict[str, int]:
+        """The place of the first column with each name."""
+        return {name: place for place, name in reversed(list(enumerate(self.names)))}
+
     def words(self) -> tuple[str, ...]:
         """Name the columns that begin with words, or hold nothing there. Raises: csv.Error."""
         return tuple(name for name, cells in self.head.items() if not is_numeric(cells))

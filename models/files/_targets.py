@@ -78,10 +78,11 @@ def _codes_of(x: NDArray[Any], targets: F64) -> Iterator[tuple[int, NDArray[np.i
         low, high = others.min(axis=0).astype(np.float64), others.max(axis=0).astype(np.float64)
         for code in codes.tolist():
             rows = np.flatnonzero(column == code)
-            usual = np.median(x[rows], axis=0)
+            coded = x[rows].astype(np.float64)
+            usual = np.median(coded, axis=0)
             is_evidence = np.maximum(low - usual, usual - high) > _APART * (high - low)
             if looks_like_code(code, len(rows), readings.min()):
-                is_evidence &= np.ptp(x[rows], axis=0) > 0  # A constant is a flag or a code of the same failure.
+                is_evidence &= np.ptp(coded, axis=0) > 0  # A constant is a flag or a code of the same failure.
             if not is_evidence.any():
                 usual_range = f"{readings.min():g} to {readings.max():g}"
                 yield at, rows, f"{code:.8g}, an error code far from its readings of {usual_range},"

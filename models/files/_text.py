@@ -13,8 +13,10 @@ from typing import IO, Final
 from gossamer._util.decoding import READ_AS_WINDOWS, SAVE_AS_UTF8, UTF8, WINDOWS, find_encoding, read_piece
 from gossamer._util.files import split_name
 from gossamer.experiment import WORKBOOK_FIX
+from gossamer.experiment._limits import LINE_BYTES_MAX
 from gossamer.models.files._bytes import open_unpacked
 from gossamer.models.files._findings import Findings, UnreadableError
+from gossamer.models.files._widths import check_file_width, check_first_lines, refuse_long_line
 
 _SERIAL_LOG: Final = ".log"
 _WORKBOOK_MARKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -49,7 +51,9 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings) -> Text:
     is_log = split_name(Path(findings.where))[1] == _SERIAL_LOG
     encoding, decoder = UTF8, None
     line, last = 1, "\n"
+    unended_bytes = 0
     _check_start(source, findings)
+    check_first_lines(source(), findings)
     with source() as stream:
         try:
             while piece := read_piece(stream, _CHUNK):
@@ -58,6 +62,9 @@ def find_text(source: Callable[[], IO[bytes]], findings: Findings) -> Text:
                     decoder = codecs.getincrementaldecoder(encoding)("replace" if is_log else "strict")
                 last = (decoder.decode(piece)[-1:] or last) if decoder else chr(piece[-1])
                 line += piece.count(b"\n")
+                unended_bytes = 0 if b"\n" in piece or b"\r" in piece else unended_bytes + len(piece)
+                if unended_bytes > LINE_BYTES_MAX:
+                    refuse_long_line(line, findings)
             if decoder:
                 decoder.decode(b"", final=True)
         except UnicodeDecodeError as error:
@@ -93,6 +100,7 @@ def _encoding_of(piece: bytes, is_log: bool, findings: Findings) -> str:
 
 def start_of(path: Path, most_bytes: int, findings: Findings) -> Text:
     """Return the whole lines among a file's first bytes. Raises: UnreadableError, and what reading raises."""
+    check_file_width(path, findings)
     with open_unpacked(path) as stream:
         start = read_piece(stream, most_bytes)
         is_whole = not stream.read(1)

@@ -101,7 +101,7 @@ def test_all_problems_at_once() -> None:
         ({"y": np.zeros(39, np.uint8) + np.arange(39, dtype=np.uint8) % 2}, "40 rows of features for 39 labels"),
         ({"x": np.zeros((40, 3))}, "features of type float64"),
         ({"x": np.full((40, 3), np.nan, np.float32)}, "a feature is not finite"),
-        ({"classes": 257}, "257 classes; a label must fit in one byte"),
+        ({"classes": 257}, "257 classes, but the limit is 256"),
         ({"x": np.zeros((0, 3), np.float32), "y": np.zeros(0, np.uint8)}, "there is nothing to learn"),
     ],
 )

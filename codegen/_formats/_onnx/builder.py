@@ -9,6 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import ArrayLike
 
+from gossamer.codegen._formats._limits import ONNX_OPERATORS_MAX
 from gossamer.codegen._formats._onnx.network import Node, NodeError, Value, require
 from gossamer.codegen._formats._onnx.views import Layout, View, best_layout, laid_out
 from gossamer.codegen._passes import shapes  # noqa: F401 (registers every shape rule)
@@ -20,7 +21,6 @@ Operand = View | ArrayLike
 CONVERTERS: Final[dict[str, Converter]] = {}
 
 _FUSING: Final = ("ADD", "SUB", "MUL", "DIV")
-_OPERATORS_MOST: Final = 3000  # so that the graph can still be read back from a .tflite file
 _MISMATCH: Final = "the shapes of its inputs are incompatible"
 # Our graph computes with int8 in place of uint8, and with int32 in place of int64.
 _DTYPES: Final = {
@@ -108,9 +108,9 @@ class Builder:
         self, kind: str, inputs: Sequence[Tensor | None], options: Options | None = None, dtype: DType | None = None
     ) -> Tensor:
         """Append an operator and return its output, which has the first input's type unless `dtype` is given."""
-        if len(self.operators) >= _OPERATORS_MOST:
+        if len(self.operators) >= ONNX_OPERATORS_MAX:
             mend = "if the exporter unrolled a loop, use LSTM, GRU or RNN, or export one step with its state"
-            raise NodeError(f"the model takes more than {_OPERATORS_MOST:,} operators", mend)
+            raise NodeError(f"the model takes more than {ONNX_OPERATORS_MAX:,} operators", mend)
         first = inputs[0]
         assert first is not None
         output = Tensor(self.name, (), dtype or first.dtype)

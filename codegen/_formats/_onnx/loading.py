@@ -13,6 +13,7 @@ import onnx.version_converter
 from google.protobuf.message import DecodeError
 from onnx import external_data_helper
 
+from gossamer.codegen._formats._limits import ONNX_EXTERNAL_BYTES_MAX, ONNX_NODES_MAX
 from gossamer.codegen._formats._onnx.network import one_line
 from gossamer.codegen._passes._shape_rules import DAMAGED
 from gossamer.codegen.ir import ModelError
@@ -22,8 +23,6 @@ STANDARD: Final = ("", "ai.onnx")  # both name the domain of the standard operat
 REJECTED: Final = (onnx.checker.ValidationError, onnx.shape_inference.InferenceError, RuntimeError, ValueError)
 _OPSET_LEAST: Final = 13  # older models are converted to it
 _OPSET_MOST: Final = 29  # a later one may change what an operator means
-_EXTERNAL_BYTES_MOST: Final = 1 << 26
-_NODES_MOST: Final = 1 << 14
 
 
 def load(data: bytes, path: Path) -> onnx.ModelProto:
@@ -34,8 +33,8 @@ def load(data: bytes, path: Path) -> onnx.ModelProto:
         raise ModelError("this is not an ONNX file, or it is truncated", str(path), "copy or export it again") from None
     if not model.graph.output:
         raise ModelError("this is not an ONNX model: it has no outputs", str(path), "copy or export it again")
-    if len(model.graph.node) > _NODES_MOST:
-        raise ModelError(f"more than {_NODES_MOST:,} nodes", str(path), "no microcontroller holds this model")
+    if len(model.graph.node) > ONNX_NODES_MAX:
+        raise ModelError(f"more than {ONNX_NODES_MAX:,} nodes", str(path), "no microcontroller holds this model")
     opset, newest = opset_of(model), min(_OPSET_MOST, onnx.defs.onnx_opset_version())
     if not 1 <= opset <= newest:
         what = f"opset {opset} is unknown" if opset else "the model uses no opset of the standard operators"
@@ -87,8 +86,8 @@ def _load_external_data(model: onnx.ModelProto, path: Path) -> None:
         try:
             stored_bytes = (path.parent / entries.get("location", "")).stat().st_size
             total_bytes += max(prod(tensor.dims), int(entries.get("length", stored_bytes)))
-            if total_bytes > _EXTERNAL_BYTES_MOST:
-                what = f"more than {_EXTERNAL_BYTES_MOST >> 20} MiB of external data"
+            if total_bytes > ONNX_EXTERNAL_BYTES_MAX:
+                what = f"more than {ONNX_EXTERNAL_BYTES_MAX >> 20} MiB of external data"
                 raise ModelError(what, str(path), "no microcontroller holds this model")
             external_data_helper.load_external_data_for_tensor(tensor, str(path.parent))
             tensor.data_location = tensor.DEFAULT  # older versions of the package leave that to the caller

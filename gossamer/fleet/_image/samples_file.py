@@ -15,6 +15,7 @@ from typing import Final
 import numpy as np
 
 from gossamer._util.formats import check_format
+from gossamer._util.packed import check_unpacked, unpacked_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._image.trained_on import U8, by_class
 from gossamer.fleet._image.weights_file import Given
@@ -38,6 +39,7 @@ def read_samples(path: Path, given: Given) -> dict[str, U8]:
     """Return the samples of a file by class. Raises RunError unless they mean to `given` what they meant then."""
     if given.samples is not None and given.labels is None:
         raise RunError("would undo the privacy of the run that model.weights names", str(path), "remove model.samples")
+    check_unpacked(unpacked_bytes(path), path)
     try:
         with path.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
             about = json.loads(str(file["about"]))

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from gossamer._util.formats import check_format
 from gossamer._util.interface import Interface
+from gossamer._util.packed import check_unpacked, unpacked_bytes
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, MisfitError
 from gossamer.fleet._config.converting import network_of
@@ -118,6 +119,7 @@ class Given:
     @classmethod
     def read(cls, path: Path) -> Self:
         """Read a weights file. Raises RunError."""
+        check_unpacked(unpacked_bytes(path), path)
         try:
             with path.open("rb") as stream, np.lib.npyio.NpzFile(stream, allow_pickle=False) as file:
                 about = json.loads(str(file["about"]))

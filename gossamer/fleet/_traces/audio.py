@@ -149,7 +149,7 @@ class _Source:
             self.subtype: str = file.subtype
             cut = _CUT.search(file.extra_info)
         if not 100 <= self.rate_hz <= _RATE_MAX:
-            raise RunError(f"states a rate of {self.rate_hz:,} Hz", where, _EXPORT)
+            raise RunError(f"states a rate of {self.rate_hz:,} Hz, outside 100 to {_RATE_MAX:,}", where, _EXPORT)
         if cut and int(cut[2]) < int(cut[1]) < _UNSTATED:
             share = int(cut[2]) / int(cut[1])
             self.faults.append(f"is truncated: it has {share:.0%} of the audio that its header states")

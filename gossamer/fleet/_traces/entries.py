@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import IO, Final
 
 from gossamer._util.decoding import SAVE_AS_UTF8, decode_text
+from gossamer._util.packed import beyond_limit, check_unpacked
 from gossamer.errors import RunError
-from gossamer.models.files import BYTES_MAX, open_unpacked
+from gossamer.models.files import BYTES_MAX, check_size, open_unpacked
 
 _PIECE_BYTES: Final = 4 << 20
 _HELD_BYTES: Final = 32 << 20
@@ -33,6 +34,8 @@ class Entry:
 
     def read(self) -> bytes:
         """Return the file's content; a gzipped file on disk is unpacked. Raises RunError."""
+        with self._explained():
+            check_unpacked(self.member.file_size if self.member else check_size(self.path), self)
         with self._open() as stream:
             return b"".join(self._pieces(stream))
 
@@ -57,6 +60,8 @@ class Entry:
             return self.archive.open(self.member) if self.archive and self.member else open_unpacked(self.path)
 
     def _pieces(self, stream: IO[bytes]) -> Iterator[bytes]:
+        if self.member and self.member.file_size > BYTES_MAX:
+            raise RunError(beyond_limit(self.member.file_size), str(self), "split it")
         size = 0
         with self._explained():
             while piece := stream.read(_PIECE_BYTES):

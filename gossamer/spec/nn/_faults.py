@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from gossamer.spec.constants import DEEP_LAYERS_MAX, ELEMENTS_MAX, PAD_BITS, PARAMETERS_MAX, LayerKind, Padding, Task
+from gossamer.spec.constants import (
+    DEEP_LAYERS_MAX,
+    ELEMENTS_MAX,
+    PAD_BITS,
+    PARAMETERS_MAX,
+    WIDTH_MAX,
+    LayerKind,
+    Padding,
+    Task,
+)
 from gossamer.spec.nn._model import WINDOWED, Layer, Model, Shape
 
-_SIZE_MAX: Final = 65535
 _RATE_END: Final = 1 << 24
 _AXES: Final = ("height", "width")
 
@@ -47,8 +55,8 @@ class Fault(NamedTuple):
 def faults(size: Shape, layers: Sequence[Layer], task: Task | None = Task.CLASSIFICATION) -> Iterator[Fault]:
     """Yield what is wrong; layers behind one whose output is unknown are passed over. `task` None: for any task."""
     for axis, value in zip((*_AXES, "channels"), size, strict=True):
-        if not 1 <= value <= _SIZE_MAX:
-            yield Fault(None, f"input_{axis}", f"is {value}", f"allowed 1 .. {_SIZE_MAX}")
+        if not 1 <= value <= WIDTH_MAX:
+            yield Fault(None, f"input_{axis}", f"is {value}", f"allowed 1 .. {WIDTH_MAX}")
             return
     if size.numbers > ELEMENTS_MAX:
         yield Fault(None, "input_height", f"the input has {size.numbers:,} numbers", f"allowed up to {ELEMENTS_MAX:,}")
@@ -82,8 +90,8 @@ def _of_layer(number: int, layer: Layer, shapes: Sequence[Shape]) -> Iterator[_W
     for word, value in layer.words().items():
         if value and word != "kind" and word not in _OPTIONS[kind]:
             yield word, f"is {value}, but {kind.name} has no such option", "allowed 0"
-    if kind in (LayerKind.DENSE, LayerKind.CONV) and not 1 <= layer.outputs <= _SIZE_MAX:
-        yield "outputs", f"is {layer.outputs}", f"allowed 1 .. {_SIZE_MAX}"
+    if kind in (LayerKind.DENSE, LayerKind.CONV) and not 1 <= layer.outputs <= WIDTH_MAX:
+        yield "outputs", f"is {layer.outputs}", f"allowed 1 .. {WIDTH_MAX}"
         return
     if kind in WINDOWED:
         found = list(_of_window(layer, size))
@@ -112,8 +120,8 @@ def _of_layer(number: int, layer: Layer, shapes: Sequence[Shape]) -> Iterator[_W
 def _of_window(layer: Layer, size: Shape) -> Iterator[_Wrong]:
     for what, values in (("kernel", layer.kernel), ("stride", layer.stride)):
         for axis, value in zip(_AXES, values, strict=True):
-            if not 1 <= value <= _SIZE_MAX:
-                yield f"{what}_{axis}", f"is {value}", f"allowed 1 .. {_SIZE_MAX}"
+            if not 1 <= value <= WIDTH_MAX:
+                yield f"{what}_{axis}", f"is {value}", f"allowed 1 .. {WIDTH_MAX}"
                 return
     if (layer.padding is Padding.EXPLICIT) != any(layer.pads):
         yield "padding", f"is {layer.padding.name} with the pads {layer.pads}", "only EXPLICIT has pads, and needs one"

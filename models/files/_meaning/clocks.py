@@ -35,9 +35,15 @@ class Series:
     """
 
     name: str
-    values: NDArray[Any]
+    stored: NDArray[Any]
     groups: NDArray[np.int64]
     is_recording: bool = False
+    is_widened: bool = False  # Its values are float64, but no such copy is kept.
+
+    @property
+    def values(self) -> NDArray[Any]:
+        """The column's numbers."""
+        return self.stored.astype(np.float64, copy=False) if self.is_widened else self.stored
 
     def _steps(self) -> list[NDArray[np.float64]]:
         """Return the differences between consecutive rows: within each group, and over the whole table."""

@@ -24,6 +24,7 @@ from gossamer.fleet._new.signals.recordings import CHANNELS_MAX, NotRecordingsEr
 from gossamer.fleet._new.signals.tables import READING_MAX, Columns, Roles, find_roles, read_columns, split_table
 from gossamer.fleet._new.tables import EXPORTS, find_files, labels_beside, listed
 from gossamer.fleet._new.tables.labels import LABEL_PLACE, OR_FILE_NAMES, UnnamedLabelError
+from gossamer.fleet._new.widths import check_widths
 from gossamer.fleet._traces.folders import stated_labels
 from gossamer.models.files import (
     READINGS_MIN,
@@ -70,6 +71,7 @@ def _find_signals(given: Sequence[Path], request: Request, say: Callable[[str], 
     found = find_files(given, request.label, notes)
     sizes = {Path(os.path.normpath(file.absolute())): size for file, size in found.items()}
     files = [file for file in sizes if split_name(file)[1] in EXPORTS or kind_of_all((file.name,)) in ("csv", None)]
+    check_widths(file for file in files if split_name(file)[1] not in EXPORTS)
     if request.kind or request.rate_hz or any(split_name(file)[1] in EXPORTS for file in files):
         if not files:
             raise RunError("has no recordings", str(given[0]), "name CSV, JSON or CBOR files, or their folder")

@@ -18,6 +18,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._util.packed import check_unpacked, stated_bytes
 from gossamer.errors import RunError
 from gossamer.experiment import WORKBOOKS
 from gossamer.fleet._traces.audio import frame_powers, is_silent, read_audio
@@ -262,8 +263,10 @@ class Cutter:
     def _arrays(self, one: Found, whole: Example) -> Iterator[Example]:
         """Read named arrays [readings, channels] or [recordings, readings, channels] as if each were a table."""
         fix = "save arrays [readings, channels] with numpy.savez, each named after its class"
+        stream = io.BytesIO(one.entry.read())
+        check_unpacked(stated_bytes(stream), one.entry)
         try:
-            arrays = dict(np.load(io.BytesIO(one.entry.read()), allow_pickle=False).items())
+            arrays = dict(np.load(stream, allow_pickle=False).items())
         except (OSError, ValueError, EOFError, AttributeError, zipfile.BadZipFile, zlib.error) as error:
             raise RunError("cannot be read as arrays", str(one.entry), fix) from error
         for key, array in arrays.items():
