@@ -332,7 +332,7 @@ class _ClassReader:
             self._add(problem)
         elif sum(name in self._specialized for name in self._under_way) > INFERRED_CHAIN_MAX:
             what = f"is more than {INFERRED_CHAIN_MAX} calls deep in helpers whose types are inferred"
-            self._add(text.source.problem(function.lineno, what, "annotate them"))
+            raise RulesError([text.source.problem(function.lineno, what, "annotate them")])
         elif signature and self._plain(text, function):
             return read_method(self, text.scope, function, signature.result, arguments or signature.forms, count)
         return None

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, Final
 
+from gossamer._util.memory import without_huge_pages
 from gossamer.rules._limits import FILE_BYTES_MAX, nested_too_deeply
 from gossamer.rules._reading.classes import ReadClass, read_class
 from gossamer.rules._reading.constants import attributes_in, constants_of, set_constants, value_of
@@ -167,7 +168,8 @@ def _run(path: Path, code: CodeType, source: Source, names: Mapping[str, Any]) -
     vars(module).update(names, __file__=str(path))
     sys.modules[module.__name__] = module  # as dataclasses and pickle want it
     try:
-        exec(code, module.__dict__)
+        with without_huge_pages():  # A table such as np.eye(10000) must not take its full size before it is refused.
+            exec(code, module.__dict__)
     except Exception as error:
         lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(path)]
         what = f"running the file raises {type(error).__name__}: {error}"

@@ -25,6 +25,8 @@ def table(typer: Typer, tables: Tables, n: ast.expr, value: Any) -> Expr:
     if given is None or given.dtype.kind not in "fiub" or given.ndim not in (1, 2) or not given.size:
         fix = "give it numbers in one or two dimensions, with rows of equal length"
         return typer.wrong(n, "is not a table of numbers", fix)
+    if given.size > TABLE_VALUES_MAX:  # This is checked before any copy is made.
+        return _too_many(typer, n, given.size)
     kind = given.dtype.kind
     is_whole = kind in "iu" and typer.holds_whole(given)
     element = "bool" if kind == "b" else "u32" if is_whole else "f32"
@@ -36,14 +38,18 @@ def table(typer: Typer, tables: Tables, n: ast.expr, value: Any) -> Expr:
     while not _is_same(tables.setdefault(name, values), values):
         name += "_"
     if (total := sum(one.size for one in tables.values())) > TABLE_VALUES_MAX:
-        what = f"the class's tables have {total:,} values, and the limit is {TABLE_VALUES_MAX:,}"
-        return typer.wrong(n, what, "store only the values that are not 0, or compute them in the rule")
+        return _too_many(typer, n, total)
     is_list = not isinstance(value, np.ndarray)
     has_list_rows = is_list and any(isinstance(row, tuple | list) for row in value)
     form = Form(element, (False,) * values.ndim, is_list, has_list_rows, kind == "i", isinstance(value, tuple))
     array = tree.Array(f"{element}[]", "table", name, tree.Literal("u32", values.size, at=n), at=n)
     shape = [tree.Literal("u32", length, at=n) for length in values.shape] if values.ndim == 2 else []
     return typer.operation(n, "array", form, array, *shape)
+
+
+def _too_many(typer: Typer, n: ast.expr, values: int) -> Expr:
+    what = f"the class's tables have {values:,} values, and the limit is {TABLE_VALUES_MAX:,}"
+    return typer.wrong(n, what, "store only the values that are not 0, or compute them in the rule")
 
 
 def _as_array(value: Any) -> NDArray[Any] | None:
