@@ -18,6 +18,7 @@ from gossamer.experiment import Experiment
 from gossamer.record import Run
 from gossamer.rules._drafts.live import with_live_classes
 from gossamer.runs._judging.runs import check_against_simulator
+from gossamer.runs._memory import engine_at
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs.bench import BenchRequest
 from gossamer.runs.jobs import prepare
@@ -114,7 +115,7 @@ def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experim
     experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
-        return prepare(path, overrides(options, folder), warn).experiment.resolved()
+        return prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
 
 
 def load(folder: str | Path) -> Run:

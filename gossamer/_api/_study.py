@@ -29,7 +29,7 @@ from gossamer._study.trial_names import chosen_trial, run_folder
 from gossamer._util.table import Table
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet._trial.study_report import FleetEnding
-from gossamer.runs.studying import StudyEnding, StudyRequest, run_study
+from gossamer.runs.studying import StudyEnding, StudyRequest, announce, run_study
 from gossamer.runs.trials import open_trial
 
 if TYPE_CHECKING:
@@ -189,8 +189,10 @@ def study(
 
 
 def _run(request: StudyRequest, show: bool) -> StudyResult:
+    watcher = choose(show)
+    announce(request.study, watcher)
     if is_fleet_study(request.study):
         from gossamer.fleet._trial.study import run_fleet_study
 
-        return StudyResult(run_fleet_study(request, choose(show)))
-    return StudyResult(run_study(request, choose(show)))
+        return StudyResult(run_fleet_study(request, watcher))
+    return StudyResult(run_study(request, watcher))

@@ -15,7 +15,7 @@ from gossamer.experiment import NonNegative, Section, as_toml, explain, explain_
 
 Name = Annotated[str, Field(min_length=1, max_length=64)]
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
-TRIALS_MAX = 1_000_000
+TRIALS_MAX = 20_000  # All are loaded and checked before the first one runs.
 SEEDS_MAX = 10_000
 OBJECT_KEY = "python"
 _Seeds = Annotated[int, Field(ge=1, le=SEEDS_MAX)] | Annotated[tuple[int, ...], Field(min_length=1)]
@@ -129,6 +129,13 @@ def read_study_file(path: Path) -> tuple[StudyFile, dict[tuple[str | int, ...], 
     return file, lines
 
 
+def count_trials(file: StudyFile) -> int:
+    """Return the number of a study's runs, without its baselines."""
+    settings = sum(math.prod(map(len, case.grid.values())) for case in file.case)
+    points = math.prod(map(len, file.grid.values()))
+    return max(settings, 1) * max(len(file.situation), 1) * points * len(file.study.seeds)
+
+
 def is_fleet_study(path: Path) -> bool:
     """Tell whether a study's `experiment` is a fleet file. If either cannot be read, loading the study says why."""
     try:
@@ -165,6 +172,9 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
     def problem(key: tuple[str | int, ...], what: str, mend: str) -> Problem:
         return Problem(f"{path}:{line_of(lines, key)}", ".".join(map(str, key)), what, mend)
 
+    if (trials := count_trials(file)) > TRIALS_MAX:
+        what = f"makes {trials:,} runs, but the limit is {TRIALS_MAX:,}"
+        return [problem(("grid",) if file.grid else ("study",), what, "use fewer values or seeds, or split the study")]
     found = []
     named: dict[str, Sequence[Case | Situation]] = {"case": file.case, "situation": file.situation}
     for kind, tables in named.items():
@@ -190,12 +200,6 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
             elif key in ("experiment.seed", "fleet.seed"):
                 found.append(problem((*place, key), "is given by study.seeds", "leave it out here"))
     found += (problem(key, what, "give it in one place") for key, what in _overridden(file))
-    settings = sum(math.prod(map(len, case.grid.values())) for case in file.case)
-    trials = max(settings, 1) * max(len(file.situation), 1) * len(file.study.seeds)
-    for values in file.grid.values():
-        trials *= len(values)
-    if trials > TRIALS_MAX:
-        found.append(problem(("grid",), f"makes {trials:,} runs", f"allowed {TRIALS_MAX:,}"))
     return found
 
 

@@ -15,6 +15,7 @@ from gossamer.experiment._rules_memory import RulesMemory, rules_memory, tempora
 from gossamer.experiment._rules_plan import array_limits
 from gossamer.job import Job
 from gossamer.runs import jobs
+from gossamer.runs._memory import engine_at
 from gossamer.runs._profiles import check_profiles, room_notes
 from gossamer.runs.places import check_translated
 from gossamer.runs.progress import building
@@ -23,12 +24,14 @@ from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 _SMALL_BOARD: Final = 1 << 16  # bytes that a node should fit in
 
 
-def prepare(path: Path, overrides: Sequence[str], quiet: bool = False, must_fit: bool = True) -> Job:
+def prepare(
+    path: Path, overrides: Sequence[str], quiet: bool = False, must_fit: bool = True, engine: str | None = None
+) -> Job:
     """Load an experiment and its data (`gossamer.runs.jobs.prepare`). Prints warnings, unless quiet.
 
     Rules that are not translated are refused. With `must_fit`, so are nodes that are too large for their `[[boards]]`.
     """
-    job = jobs.prepare(path, overrides, _ignore if quiet else warn)
+    job = jobs.prepare(path, overrides, _ignore if quiet else warn, engine=engine)
     check_translated(job.experiment)
     if must_fit:
         check_profiles(job)
@@ -40,7 +43,7 @@ def check_experiment(path: Path, overrides: Sequence[str]) -> None:
 
     What an author's rules have and need stands behind it as comments, so that all of it is an experiment file.
     """
-    job = prepare(path, overrides)
+    job = prepare(path, overrides, engine=engine_at("sim"))
     for text in job.notes:
         print(f"note: {text}", file=sys.stderr)
     experiment = job.experiment

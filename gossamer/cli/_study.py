@@ -78,6 +78,7 @@ def run_studies(
 
 
 def _run(request: StudyRequest, thresholds: Thresholds, cases: Sequence[str]) -> StudyEnding | FleetEnding:
+    studying.announce(request.study, _StudyPrinter())
     is_fleet = is_fleet_study(request.study)
     if cases or any(thresholds.given()):
         if is_fleet:

@@ -10,22 +10,34 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_data, load_experiment, place_problems
 from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
 from gossamer.job import Job
+from gossamer.runs._memory import check_experiment_fits, check_job_fits
 
 
-def prepare(path: Path, overrides: Sequence[str], warn: Callable[[str], None], resumed: Path | None = None) -> Job:
+def prepare(
+    path: Path,
+    overrides: Sequence[str],
+    warn: Callable[[str], None],
+    resumed: Path | None = None,
+    engine: str | None = None,
+) -> Job:
     """Load an experiment and its data; `warn` is told what is allowed but rarely meant.
 
-    `resumed` is the folder of a run that goes on. Raises: ExperimentError, whose problems have their lines.
+    `resumed` is the folder of a run that goes on. With an `engine`, the simulation must fit this machine's memory.
+    Raises: ExperimentError, whose problems have their lines.
     """
     from gossamer import models
 
     experiment = load(path, overrides)
     if resumed is not None:
         experiment = as_begun(experiment, resumed)
-    for text in experiment.warnings():
-        warn(text)
     try:
+        if engine is not None:
+            check_experiment_fits(experiment, engine)  # This comes first, because the warnings need the graph.
+        for text in experiment.warnings():
+            warn(text)
         job = models.prepare(experiment)
+        if engine is not None:
+            check_job_fits(job, engine)
     except ExperimentError as error:
         raise place_problems(error, path, overrides) from error
     if resumed is not None and experiment.model.files:

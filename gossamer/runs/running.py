@@ -28,6 +28,7 @@ from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_
 from gossamer.report import accuracy_text, cost_lines, write_report
 from gossamer.runs._judging.runs import check_nodes, lost_nodes
 from gossamer.runs._last_good import keeping_last_good
+from gossamer.runs._memory import engine_at
 from gossamer.runs._metrics.built_in import Callback
 from gossamer.runs._metrics.classes import class_scores
 from gossamer.runs._metrics.last_scores import common_scores, last_weights
@@ -122,7 +123,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         from gossamer.runs._corrected import refuse_corrected
 
         refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
-    job = prepare(request.experiment, request.overrides, watcher.warn, resumed)
+    asked_engine = recorded_engine(resumed) if resumed is not None and request.engine == "auto" else request.engine
+    job = prepare(request.experiment, request.overrides, watcher.warn, resumed, engine_at(request.on, asked_engine))
     for text in job.notes:
         watcher.say(f"note: {text}")
     check_profiles(job, request.on)

@@ -21,6 +21,7 @@ from gossamer._study import TimedOutcome
 from gossamer._util.files import write_whole
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
+from gossamer.runs._memory import engine_at
 from gossamer.runs.cores import Workers
 from gossamer.runs.jobs import prepare
 from gossamer.runs.studying import on_this_machine, run_trial
@@ -73,7 +74,7 @@ class Worst:
 
 def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
     """Search, and write the experiment with the faults found. Raises GossamerError."""
-    experiment = prepare(request.experiment, request.overrides, watcher.warn).experiment
+    experiment = prepare(request.experiment, request.overrides, watcher.warn, engine=engine_at("sim")).experiment
     head = experiment.experiment
     if head.rounds < 4 or head.nodes < 2:
         raise GossamerError(
@@ -90,7 +91,7 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
         raise RunError("exists", str(file), "name another with --out, or delete it")
     if experiment.faults.event:
         watcher.say("note: the experiment's own [[faults.event]] are ignored; its liars are kept")
-    with on_this_machine(request.jobs, _BATCH, watcher) as workers:
+    with on_this_machine(request.jobs, _BATCH, watcher, [experiment]) as workers:
         search = _Search(experiment, request, limits, workers, watcher)
         schedule = search.shrink(search.search())
     named = head.model_copy(update={"name": f"{head.name[:58]}-worst"})

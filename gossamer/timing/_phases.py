@@ -315,7 +315,7 @@ class Costs:
             return int(self.job.config["rules_values"])
         if settings.policy is not PolicyKind.GIST:
             return parameters if settings.policy is PolicyKind.GOSSIPFL else math.ceil(self.values)
-        largest = int(max(Units(settings.model, settings.unit).sizes))
+        largest = int(Units(settings.model, settings.unit).sizes.max())
         segment = math.ceil(parameters / (settings.segments - bool(settings.head))) + largest - 1
         head = (int(settings.head * self._units) + 1) * largest if settings.head else 0
         return min(max(segment, head), parameters)

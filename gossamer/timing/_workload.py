@@ -93,7 +93,7 @@ def _board_columns(job: Job) -> dict[str, F64]:
     costs, table = board_costs(job, number, BriefRehearsal.of(job)), board_table(number)
     nodes = len(job.shards)
     methods = [job.roles.of(node) for node in range(nodes)]
-    traffic, to_each, to_some = _typical_traffic(costs)
+    traffic, to_each, to_some = typical_traffic(costs)
     validated = [held_out(costs.settings, len(labels)) for _, labels in job.shards]
     by_method = {method: replace(costs, method=method) for method in set(methods)}
     prices = {method: _prices(own, table, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
@@ -137,7 +137,7 @@ def _prices(costs: Costs, table: Table, traffic: Traffic, validated: int) -> Map
     }
 
 
-def _typical_traffic(costs: Costs) -> tuple[Traffic, float, float]:
+def typical_traffic(costs: Costs) -> tuple[Traffic, float, float]:
     """Return the round of a node with the most peers, and its messages to each peer and to some of them."""
     settings, peers = costs.settings, int(costs.job.config["peers_max"])
     habits = costs.rules.habits(peers) if costs.rules is not None else None
