@@ -8,6 +8,7 @@ from typing import Final
 
 from gossamer.cli._reference.c_api import c_api_page
 from gossamer.cli._reference.commands import commands_page
+from gossamer.cli._reference.limits import limits_page
 from gossamer.cli._reference.options import options_page
 from gossamer.cli._reference.python_api import python_api_page
 from gossamer.cli._reference.repeats import Tables
@@ -23,6 +24,7 @@ def files() -> dict[Path, str]:
     tables = Tables()
     pages = {f"{kind}-options.md": options_page(kind, schema, tables) for kind, schema in schemas().items()}
     pages["commands.md"] = commands_page()
+    pages["limits.md"] = limits_page()
     pages["python-api.md"] = python_api_page()
     pages["c-api.md"] = c_api_page((ROOT / "firmware/fleet/include/gossamer.h").read_text("utf-8"))
     texts = {name: "\n\n".join([*filter(None, blocks), _MARK]) + "\n" for name, blocks in pages.items()}
