@@ -224,9 +224,9 @@ def _limits(dataset: Dataset, trained: Interface) -> F64 | None:
     centre, unit = trained.affine()
     low, high = dataset.scaling.limits
     # They also cover the readings that the weights were trained on.
-    added = np.array(
-        [np.minimum(low, centre - LIMIT_DEVIATIONS * unit), np.maximum(high, centre + LIMIT_DEVIATIONS * unit)]
-    )
+    lowest = np.minimum(low, centre - LIMIT_DEVIATIONS * unit)
+    highest = np.maximum(high, centre + LIMIT_DEVIATIONS * unit)
+    added = np.array([lowest, highest])
     return added if trained.limits is None else np.where(np.abs(trained.limits) < FLOAT32_MAX, trained.limits, added)
 
 

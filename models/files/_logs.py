@@ -50,7 +50,9 @@ class Log:
         is_end, which = choose_tests(self.labels[rows], self.sources[rows], Order.TIME, fraction)
         held = np.zeros_like(among)
         held[rows[is_end]] = True
-        is_near = np.convolve(held, np.ones(2 * self.span - 1))[self.span - 1 :][: len(held)] > 0
+        window = np.ones(2 * self.span - 1)
+        overlaps = np.convolve(held, window)
+        is_near = overlaps[self.span - 1 :][: len(held)] > 0
         which = which if self.times is None else which.replace("last", "newest")
         why = ", and no window that overlaps them is trained on" if self.span > 1 else ""
         return Split(held, among & ~is_near, f"{which}{self.whose}{why}", int(held.sum()) // self.span)
@@ -86,10 +88,16 @@ def window_span(x: NDArray[Any]) -> int:
     tolerance = _TOLERANCE * np.abs(x).max()
     changes = np.abs(np.diff(x[1:], axis=1)) > tolerance  # A constant background matches at any shift.
     # The last reading of a row comes again in the next one, which rules out most shifts at once.
-    repeats = np.count_nonzero(np.abs(x[1:, ::-1] - x[:-1, -1:]) <= tolerance, axis=0)
+    repeats = _are_close(x[1:, ::-1], x[:-1, -1:], tolerance).sum(axis=0)
     for shift in range(1, width - _CHANGES_MIN):
         if 2 * repeats[shift] >= len(x):
-            is_copy = (np.abs(x[:-1, shift:] - x[1:, :-shift]) <= tolerance).all(axis=1)
-            if 2 * np.count_nonzero(is_copy & (changes[:, :-shift].sum(axis=1) >= _CHANGES_MIN)) >= len(x):
+            is_copy = _are_close(x[:-1, shift:], x[1:, :-shift], tolerance).all(axis=1)
+            is_copy &= changes[:, :-shift].sum(axis=1) >= _CHANGES_MIN
+            if 2 * is_copy.sum() >= len(x):
                 return -(-width // shift)
     return 1
+
+
+def _are_close(a: NDArray[np.float64], b: NDArray[np.float64], tolerance: float) -> Mask:
+    difference = a - b
+    return np.abs(difference) <= tolerance

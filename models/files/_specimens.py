@@ -190,7 +190,10 @@ def numbered(values: NDArray[Any]) -> NDArray[np.int64]:
 
 def squared_distances(x: _Floats, others: _Floats) -> _Floats:
     """Return them for each pair of rows, [len(x), len(others)]."""
-    return np.asarray(np.square(x).sum(axis=1)[:, None] + np.square(others).sum(axis=1) - 2 * x @ others.T)
+    squares: _Floats = np.square(x).sum(axis=1)
+    other_squares: _Floats = np.square(others).sum(axis=1)
+    products: _Floats = 2 * x @ others.T
+    return squares[:, None] + other_squares - products
 
 
 def _thinned(values: NDArray[Any], most: int) -> NDArray[Any]:

@@ -153,8 +153,10 @@ def _judge_windows(
     edges = np.concatenate([runs.first, [runs.end[-1]]])
     for label in np.unique(runs.truth):  # in rising order, so that the lowest class wins a tie
         # The number of this label's rows before each edge.
-        before = np.concatenate([[0], np.cumsum((runs.end - runs.first) * (runs.truth == label))])
-        rows = np.rint(np.interp(end, edges, before) - np.interp(first, edges, before)).astype(np.int64)
+        lengths = (runs.end - runs.first) * (runs.truth == label)
+        before = np.concatenate([[0], np.cumsum(lengths)])
+        between = np.interp(end, edges, before) - np.interp(first, edges, before)
+        rows = np.rint(between).astype(np.int64)
         truth[rows > most] = label
         most = np.maximum(most, rows)
     is_known = truth != NOBODY

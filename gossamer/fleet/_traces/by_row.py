@@ -146,9 +146,9 @@ def _names(paths: Sequence[Path]) -> list[str]:
 
 
 def _at_most(labels: NDArray[np.uint8], count: int) -> _I64:
-    return np.sort(
-        np.concatenate([np.arange(0), *(rows[evenly_spaced(len(rows), count)] for rows in places_of(labels))])
-    )
+    chosen = [rows[evenly_spaced(len(rows), count)] for rows in places_of(labels)]
+    joined: _I64 = np.concatenate([np.arange(0), *chosen])
+    return np.sort(joined)
 
 
 def _row_ticks(front: FrontSection) -> int:

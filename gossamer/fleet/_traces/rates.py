@@ -130,7 +130,9 @@ def _filtered(
     from scipy.signal import firwin, upfirdn
 
     fine = math.ceil(2 * from_hz / rate_hz)
-    grid_ms = np.arange((ticks[0] - _HALF_TAPS) * fine, (ticks[-1] + _HALF_TAPS) * fine + 1) * (1000 / rate_hz / fine)
+    first: int = (ticks[0] - _HALF_TAPS) * fine
+    last: int = (ticks[-1] + _HALF_TAPS) * fine
+    grid_ms = np.arange(first, last + 1) * (1000 / rate_hz / fine)
     even = CubicSpline(read_ms, readings.astype(np.float64))(grid_ms.clip(read_ms[0], read_ms[-1]))
     taps = firwin(2 * _HALF_TAPS * fine + 1, _CUTOFF, window=("kaiser", _KAISER_BETA), fs=fine)
     found = upfirdn(taps, even, down=fine, axis=0)[2 * _HALF_TAPS :][: len(ticks)]

@@ -60,7 +60,9 @@ def adapted(fleet: Fleet, given: Given) -> Given:
 
 def root_mean_square(inputs: NDArray[np.floating]) -> float:
     """Return the typical size of a model's inputs on a board, which clips them."""
-    return float(np.sqrt(np.mean(np.minimum(np.abs(inputs, dtype=np.float64), _INPUT_MOST) ** 2)))
+    sizes = np.abs(inputs, dtype=np.float64)
+    squares = np.minimum(sizes, _INPUT_MOST) ** 2
+    return float(np.sqrt(squares.mean()))
 
 
 # --- order ------------------------------------------------------------------------------------------------------------

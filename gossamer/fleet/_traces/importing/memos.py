@@ -70,7 +70,9 @@ def split_memo(samples: NDArray[np.int16], rate_hz: int, longest: int) -> Memo:
         return Memo([])
     loud = np.sort(peaks)[-3:][0]  # the two loudest may be the taps that start and stop the recording
     typical = float(np.median(peaks[peaks > loud - _FAINT_DB]))
-    is_sound = levels > np.maximum(typical - _FAINT_DB - 4, noise + np.maximum(_PEAK_DB - 2, (typical - noise) / 2))
+    above_noise = noise + np.maximum(_PEAK_DB - 2, (typical - noise) / 2)
+    threshold = np.maximum(typical - _FAINT_DB - 4, above_noise)
+    is_sound = levels > threshold
     runs: Runs = np.flatnonzero(np.diff(is_sound, prepend=False, append=False)).reshape(-1, 2)
     is_tap = (runs[:, 1] - runs[:, 0] <= _CLICK) & ((runs[:, 0] < _EDGE) | (runs[:, 1] > len(levels) - _EDGE))
     least = max(typical - _FAINT_DB, (2 * typical + float(np.median(noise))) / 3 - 3)
