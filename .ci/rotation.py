@@ -38,6 +38,7 @@ class Rules:
     shared_sources: Sequence[str]
     growing: Sequence[str] = ()
     unrelated: Sequence[str] = ()
+    passed_at: str = ""
 
     @classmethod
     def read(cls) -> Rules:
@@ -109,8 +110,10 @@ def rotated_out() -> list[str]:
     """Return what is left out. A file of several subsystems runs if any of them has changed."""
     rules = Rules.read()
     releases = re.findall(r'"([0-9a-f]{7,})",', (ROOT / "tests/compatibility/releases.py").read_text("utf-8"))
-    changed = changed_since(releases[-1])
-    changed -= {path for path in matching(changed, rules.growing) if has_only_grown(path, releases[-1])}
+    is_newer = rules.passed_at and git("rev-list", f"{releases[-1]}..{rules.passed_at}")
+    base = rules.passed_at if is_newer else releases[-1]
+    changed = changed_since(base)
+    changed -= {path for path in matching(changed, rules.growing) if has_only_grown(path, base)}
     if matching(changed, rules.shared_sources):
         return []
     test_files = git("ls-files", "tests/*/test_*.py")

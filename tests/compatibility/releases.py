@@ -59,6 +59,7 @@ RELEASED = (
     "c02de134",
     "ed67bed2",
     "882d3a61",
+    "53304ccb",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.

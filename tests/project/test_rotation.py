@@ -129,6 +129,20 @@ def test_a_source_that_an_earlier_commit_moved_away_is_a_change(clone: Path) -> 
     assert left_out_in_three_turns(clone) == ["tf", "tf"]
 
 
+def test_only_changes_since_the_later_of_the_release_and_the_passed_commit_count(clone: Path) -> None:
+    first = git(clone, "rev-parse", "HEAD")
+    write(clone / "radio/deep/send.c", "changed")
+    git(clone, "commit", "-am", "radio")
+    second = git(clone, "rev-parse", "HEAD")
+    write(clone / "camera/new.c", "changed")
+    write(clone / ".ci/rotation.toml", f'passed_at = "{second}"\n{RULES}')
+    assert left_out_in_three_turns(clone) == [FRAMES, FRAMES]
+
+    write(clone / ".ci/rotation.toml", f'passed_at = "{first}"\n{RULES}')
+    write(clone / "tests/compatibility/releases.py", f'RELEASED = (\n    "{second}",\n)\n')
+    assert subprocess.check_output([sys.executable, clone / ".ci/rotation.py"], text=True).split() == [FRAMES]
+
+
 # --- the project's own rules ---
 
 ROTATION = SimpleNamespace(**runpy.run_path(str(ROOT / ".ci/rotation.py")))
