@@ -5,12 +5,14 @@ from __future__ import annotations
 import csv
 import json
 import shutil
+import zlib
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
 
+import gossamer as gs
 from gossamer import models, native, toolchain
 from gossamer._util.keys import kept_key
 from gossamer.cli import main
@@ -45,6 +47,14 @@ def test_a_run_of_a_deep_branching_model_repeats() -> None:
     assert main(["run", "layers/experiment.toml", "--engine", "numpy", "--out", "again"]) == 0
     stored, again = read_run(Path("layers")), read_run(Path("again"))
     assert np.array_equal(stored.weights(0), again.weights(0))
+
+
+@pytest.mark.long
+def test_a_trial_of_a_stored_study_opens_from_its_copies() -> None:
+    unpack("trial-lists-1")
+    Path("points.csv").unlink()
+    weights = gs.load("openable/runs/own-seed2-96f0755d").weights()
+    assert zlib.crc32(weights.tobytes()) == 0x50EDCAC8  # That of the same experiment, which 0.33.0 ran alone.
 
 
 def test_a_run_is_reported_and_compared(capsys: pytest.CaptureFixture[str]) -> None:
