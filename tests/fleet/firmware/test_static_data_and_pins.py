@@ -225,6 +225,7 @@ def test_the_pins_of_the_sensors_bus_serve_nothing_else(tmp_path, body, more, wr
         ("void setup() { Wire.begin(5, 6); pinMode(5, OUTPUT); pinMode(6, INPUT_PULLUP); tone(8, 440); }", [5]),
         ("#include <Wire.h>\nvoid loop() { analogRead(8); digitalRead(9); }", [8]),
         ("void loop() { analogRead(8); }", []),
+        ("i2s_pin_config_t old = {.bck_io_num = 4, .ws_io_num = 5};\nvoid loop() { digitalWrite(5, 1); }", [5]),
         ("void loop() { pinMode(39, INPUT); analogRead(39); analogRead(39); analogReadMilliVolts(21); }", [39, 21]),
         ("void loop() { analogRead(0); analogRead(1); analogRead(18); analogWrite(39, 1); analogRead(A0); }", [0]),
     ],

@@ -34,7 +34,7 @@ _MEMBER: Final = re.compile(
 # The first of these that matches the name of a call or a member gives its role.
 _ROLES: Final[dict[PinRole, str]] = {
     "i2c": r"Wire.*|s(?:da|cl)_io_num|pin_sccb_s\w+",
-    "bus": r".*setPinsPdm.*|[mb]?clk|ws|din|dout|pin_(?:d\d|[xp]clk|vsync|href)",
+    "bus": r".*setPinsPdm.*|[mb]?clk|ws|din|dout|(?:[mb]ck|ws)_io_num|pin_(?:d\d|[xp]clk|vsync|href)",
     "analog": r"analogRead\w*",
     "passive": r"digitalRead|.*gpio_(?:get_\w+|reset_pin|pull\w+|set_pull_mode|set_drive_capability)",
 }
