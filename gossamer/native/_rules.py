@@ -36,7 +36,7 @@ def rules_text(job: Job, *, without_drafts: bool = False) -> str | None:
         names = ", ".join(program.source for program in programs if program is not None)
         raise RunError("changed while the experiment was starting", names, "begin again")
     policy, schedule = (None if without_drafts and one and one.obstacles else one for one in programs)
-    return c_source(policy, schedule) if policy or schedule else None
+    return c_source(policy, schedule, marks_lines=True) if policy or schedule else None
 
 
 def rules_sources(job: Job) -> tuple[Path, ...]:

@@ -436,12 +436,15 @@ def _again(
     return Program(found.read, role, source, path, run, found._file)
 
 
-def c_source(policy: Program | None, schedule: Program | None) -> str:
-    """Return an experiment's rules as one C file. Raises RulesError for a class that is not translated."""
+def c_source(policy: Program | None, schedule: Program | None, *, marks_lines: bool = False) -> str:
+    """Return an experiment's rules as one C file. Raises RulesError for a class that is not translated.
+
+    With `marks_lines`, `#line` directives make crashes and debuggers name the lines of Python.
+    """
     require_translation(policy, schedule)
     programs = {"policy": policy, "schedule": schedule}
     classes = {role: (program.read, program.hash) for role, program in programs.items() if program}
-    return c_classes.source(classes, rules_hash(policy, schedule))
+    return c_classes.source(classes, rules_hash(policy, schedule), marks_lines=marks_lines)
 
 
 def require_translation(*programs: Program | None) -> None:

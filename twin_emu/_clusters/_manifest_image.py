@@ -91,7 +91,7 @@ def dockerfile(has_data: bool, rules: Sequence[str] = ()) -> str:
 def build_nodes(policy: str = "", schedule: str = "", layers_room: str = "0") -> None:
     """Build the nodes' programs and the simulator with an author's classes: `FILE.py:Class` each, or "" for none."""
     programs = load(policy) if policy else None, load(schedule, role="schedule") if schedule else None
-    sources = added_sources(c_source(*programs) if policy or schedule else None, int(layers_room))
+    sources = added_sources(c_source(*programs, marks_lines=True) if policy or schedule else None, int(layers_room))
     for counted in (False, True):  # The experiment's clock can be edited later.
         node_image(sources, counted=counted)
     prebuild(sources if policy or schedule else (), int(layers_room))

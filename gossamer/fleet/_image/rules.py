@@ -20,7 +20,7 @@ def rules_text(fleet: Fleet, image: bytes) -> str | None:
     if rules_hash(*programs) != parse_image(image).config.get("rules_hash"):
         files = " or ".join(str(file) for file in (fleet.rule_file, fleet.schedule_file) if file)
         raise RunError("has changed since the image was built", files, "restore it, or build again")
-    return c_source(*programs)
+    return c_source(*programs, marks_lines=True)
 
 
 def rules_sources(fleet: Fleet, image: bytes) -> tuple[Path, ...]:

@@ -38,8 +38,9 @@ from gossamer.rules.declare import TYPE_NAMES, Declared
 class ClassWriter:
     """Write one class; `prefix` is its role, "policy" or "schedule"."""
 
-    def __init__(self, read: ReadClass, prefix: str, hash_: int) -> None:
+    def __init__(self, read: ReadClass, prefix: str, hash_: int, *, marks_lines: bool = False) -> None:
         self._read, self._prefix, self._hash = read, prefix, hash_
+        self._marks_lines = marks_lines
         self._writes = Writes(read.methods)
         self._constants = Constants(prefix, option_places(read))
 
@@ -97,7 +98,9 @@ class ClassWriter:
             source = self._read.sources[method.name]
             written = self._writes.of(method.name)
             own = None if self._read.methods is self._read.written else self._read.temporaries
-            function = Function(self._prefix, method, source, self._constants, written, own, pairs)
+            function = Function(
+                self._prefix, method, source, self._constants, written, own, pairs, marks_lines=self._marks_lines
+            )
             functions.append(function.text(method.name in self._read.entries))
             used |= function.arrays
         for home in HOMES:
@@ -199,7 +202,7 @@ _HEAD: Final = (
 )
 
 
-def source(classes: dict[str, tuple[ReadClass, int]], hash_: int) -> str:
+def source(classes: dict[str, tuple[ReadClass, int]], hash_: int, *, marks_lines: bool = False) -> str:
     """Return the C of an experiment's classes, by role."""
     files = ", ".join(dict.fromkeys(read.source.file for read, _ in classes.values()))
     has_arrays = any(read.methods is not read.written for read, _ in classes.values())
@@ -207,11 +210,24 @@ def source(classes: dict[str, tuple[ReadClass, int]], hash_: int) -> str:
     lines = [f"/* Written by gossamer.rules from {files.replace('*/', '')}; do not edit. */", include, *_HEAD]
     table = [f"const gs_rules_t gs_rules = {{\n    .hash = 0x{hash_:08x}u,\n"]
     for role, (read, own) in classes.items():
-        writer = ClassWriter(read, role, own)
+        writer = ClassWriter(read, role, own, marks_lines=marks_lines)
         lines += writer.parts()
         table.append(f"    .{role} =\n        {{\n{writer.table()}        }},\n")
     lines[2:2] = [f'#include "{name}"' for macro, name in _OPTIONAL_HEADERS.items() if any(macro in c for c in lines)]
-    return "\n".join([*lines, "".join([*table, "};\n"])])
+    return _ending_marks("\n".join([*lines, "".join([*table, "};\n"])]))
+
+
+def _ending_marks(code: str) -> str:
+    """Return to the C file's own lines after each function that has `#line` directives."""
+    lines = []
+    is_marked = False
+    for line in code.split("\n"):
+        lines.append(line)
+        is_marked |= line.startswith("#line ")
+        if is_marked and line == "}":
+            lines.append(f'#line {len(lines) + 2} "rules.c"')
+            is_marked = False
+    return "\n".join(lines)
 
 
 def struct(read: ReadClass, home: str, prefix: str) -> list[str]:

@@ -30,7 +30,7 @@ class Function:
 
     `constants` collects the named numbers that it uses. `written` are the homes and names of the arrays that the method
     writes to, and `temporaries` those of its class, or None if it has no operations on arrays. `pairs` are the
-    class's loops over pairs of models.
+    class's loops over pairs of models. With `marks_lines`, `#line` directives give each statement its line of Python.
     """
 
     def __init__(
@@ -42,7 +42,11 @@ class Function:
         written: Collection[tuple[str, str]] = (),
         temporaries: Mapping[str, tree.Temporary] | None = None,
         pairs: Pairs | None = None,
+        *,
+        marks_lines: bool = False,
     ) -> None:
+        self._marks_lines = marks_lines
+        self._at: ast.AST = method.at  # the statement that is being written
         self._pairs = pairs or Pairs()
         self._has_views = temporaries is not None
         self._temporaries = temporaries or {}
@@ -82,7 +86,8 @@ class Function:
         self._homes = homes(method.body, mentioned(method.body) - set(own) - self._loops)
         self._block(method.body, 1)
         arguments = "".join(f", {self._argument(name, kind)}" for name, kind in method.arguments)
-        body = "\n".join([*(f"    {line}" for line in self._ahead.values()), *self._lines])
+        ahead = [f"    {line}" for line in self._ahead.values()]
+        body = "\n".join(line for line in (*ahead, *self._lines) if not line.startswith("#line "))
         steps = self._budget() if entry else ""
         unused = [self._local(name) for name in own if name not in self._used]
         unused += [self._length(name) for name, kind in method.arguments if kind.endswith("[]")]
@@ -91,7 +96,9 @@ class Function:
         ignored = "".join(f"    (void){name};\n" for name in unused)
         declared = declaration(C_TYPES[method.result], f"{self._prefix}_{safe(method.name)}", is_exported=is_exported)
         head = f"{declared}({node} *node{arguments})"
-        return f"{comment(docstring(method.at))}{head}\n{{\n{steps}{ignored}{body}{chr(10) if body else ''}}}\n"
+        start = [head, "{", *(steps + ignored).splitlines(), *ahead]
+        lines = [*(part for line in start for part in (*self._mark(method.at), line)), *self._lines, "}"]
+        return comment(docstring(method.at)) + "\n".join([*lines, ""])
 
     def _budget(self) -> str:
         """Return the statement that gives an entry its budget of steps, or "" if it takes none."""
@@ -110,10 +117,19 @@ class Function:
     # --- statements ---------------------------------------------------------------------------------------------------
 
     def _put(self, depth: int, text: str) -> None:
+        if text != "}":
+            self._lines += self._mark(self._at)
         self._lines.append("    " * depth + text)
 
+    def _mark(self, at: ast.AST) -> list[str]:
+        """Return the directive that attributes the next line of C to a line of Python, if one is wanted."""
+        number = getattr(at, "lineno", 0) or getattr(self._method.at, "lineno", 0)
+        return [f"#line {number} {text(self._source.file)}"] if self._marks_lines and number else []
+
     def _block(self, pieces: Sequence[Piece], depth: int) -> None:
+        outer = self._at
         for piece in pieces:
+            self._at = piece.at
             if id(piece.at) not in self._remarked:  # A statement on arrays has become several.
                 self._remarked.add(id(piece.at))
                 self._lines += comment(remarks(self._source, piece.at), depth).splitlines()
@@ -127,6 +143,7 @@ class Function:
                 self._put(depth, f"{C_TYPES[kind]} {self._local(name)} = {ZEROS[kind]};")
                 self._ignore(name, depth)
             self._statement(piece, depth, bool(first))
+        self._at = outer
 
     def _ignore(self, name: str, depth: int) -> None:
         """Keep the compiler from complaining of a value that the author never uses."""
@@ -188,6 +205,7 @@ class Function:
             self._lines += comment(quoted(self._source, piece.at), depth).splitlines()
 
     def _if(self, piece: tree.If, depth: int, word: str) -> None:
+        self._at = piece.at
         self._put(depth, f"{word} ({self._value(piece.test)}) {{")
         self._block(piece.then, depth + 1)
         match piece.other:
@@ -212,7 +230,8 @@ class Function:
     def _loop(self, piece: tree.While | tree.For, depth: int) -> None:
         """Write a loop, with the macros of gs_rules_pairs.h if it takes part in comparing models."""
         before, after = self._pairs.around(piece, self._value)
-        self._lines += ["    " * depth + line for line in before]
+        for line in before:
+            self._put(depth, line)
         inner = depth + (id(piece) in self._pairs.shortcuts)
         if isinstance(piece, tree.For):
             self._for(piece, inner)
@@ -222,7 +241,8 @@ class Function:
                 self._take("1", piece, inner + 1)
             self._block(piece.body, inner + 1)
             self._put(inner, "}")
-        self._lines += ["    " * depth + line for line in after]
+        for line in after:
+            self._put(depth, line)
 
     def _for(self, piece: tree.For, depth: int) -> None:
         changed = assigned(piece.body)
