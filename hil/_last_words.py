@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
+from gossamer._crashes.explaining import EXPLANATION
+from gossamer._crashes.reports import EARLIER_PANIC, RESET, plain
 from gossamer.errors import NodeLostError
 from gossamer.link.dialogue import NoHelloError
 
 CRASH: Final = re.compile(r"Guru Meditation|abort\(\)|assert failed|\*\*\*ERROR\*\*\* A stack overflow|Brownout")
 _CAUSE: Final = re.compile(rf"{CRASH.pattern}|Task watchdog got triggered|CORRUPT HEAP|Stack smashing")
-_RESET: Final = re.compile(r"rst:0x[0-9a-f]+ \((\w+)\)")  # The ROM prints this at every start.
-_NOT_TEXT: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ufffd]")
 _START_HINT: Final = (
     "check its supply and cable, and test it with `gossamer board list --check`; a board that is only slow needs a "
     "larger hil.patience_s, of which it gets an eighth to start"
@@ -22,11 +22,6 @@ _START_HINT: Final = (
 _RECENT_LINES: Final = 200
 _QUOTED_LINES: Final = 5
 _LINE_CHARACTERS: Final = 160
-
-
-def plain(line: str) -> str:
-    """Return a line without colours and noise."""
-    return _NOT_TEXT.sub("", line).strip()
 
 
 def explain_loss(node: int, error: NodeLostError, lines: Sequence[str]) -> NodeLostError:
@@ -46,19 +41,26 @@ def explain_loss(node: int, error: NodeLostError, lines: Sequence[str]) -> NodeL
 
 def crash_restarts(lines: Sequence[str]) -> list[str]:
     """Return the cause of each start that followed a crash, a watchdog or a brownout."""
-    starts = [number + 1 for number, line in enumerate(lines) if _RESET.search(line)]
-    lives = [lines[first:end] for first, end in pairwise([0, *starts])]
+    # An ESP-IDF node reports a panic only after its restart, in a line that is followed by the explanation.
+    starts = [number + 1 for number, line in enumerate(lines) if RESET.search(line)]
+    starts += [number + 2 for number, line in enumerate(lines[:-1]) if EARLIER_PANIC.search(line)]
+    lives = [lines[first:end] for first, end in pairwise([0, *sorted(set(starts))])]
     return [_restart_cause(life) for life in lives if _crash_of(life) or re.search("WDT|BROWN", life[-1])]
 
 
 def _crash_of(lines: Sequence[str]) -> str:
     """Return the last report of a panic, a watchdog or a brownout, or an empty string."""
-    return next((plain(line)[:_LINE_CHARACTERS] for line in reversed(lines) if _CAUSE.search(line)), "")
+    for line in reversed(lines):
+        if line.startswith(EXPLANATION):
+            return line.removeprefix(EXPLANATION)
+        if _CAUSE.search(line):
+            return plain(line)[:_LINE_CHARACTERS]
+    return ""
 
 
 def _restart_cause(lines: Sequence[str]) -> str:
     """Return the crash before a board's last start and the ROM's name for that reset, as far as the log has them."""
-    reset = next((f"reset reason {found[1]}" for line in reversed(lines) if (found := _RESET.search(line))), "")
+    reset = next((f"reset reason {found[1]}" for line in reversed(lines) if (found := RESET.search(line))), "")
     return ", ".join(filter(None, (_crash_of(lines).removesuffix("."), reset)))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -9,7 +10,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._util.broker import Address
+from gossamer.errors import NodeLostError
 from gossamer.experiment import RouteSection
+from gossamer.hil._last_words import explain_loss
 from gossamer.hil._pacing import BROKER_WINDOW_FRAMES, board_patience
 from gossamer.hil.bench import Port
 from gossamer.hil.locks import Locks
@@ -39,6 +42,7 @@ class NetworkedPlace(RemotePlace):
     ) -> None:
         patience = patience or replace(board_patience(job), timeout_s=route.patience_s)
         super().__init__(job, run_dir, route, key, patience, tell, address)
+        self._explained_lines: Counter[int] = Counter()  # How much of a node's log an earlier loss has used.
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -53,6 +57,15 @@ class NetworkedPlace(RemotePlace):
         assert self._mqtt is not None
         self._mqtt.restart_boards()
         return carrier
+
+    def _on_lost(self, error: NodeLostError) -> None:
+        """Add the panic that a board reports when it has restarted."""
+        if error.what == "it restarted":
+            (node,) = error.nodes
+            lines = self._logs[node].words()
+            error = explain_loss(node, error, lines[self._explained_lines[node] :])
+            self._explained_lines[node] = len(lines)
+        super()._on_lost(error)
 
 
 @contextmanager

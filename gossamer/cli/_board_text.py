@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Final
 
+from gossamer._crashes.explaining import CrashWatcher
 from gossamer.hil.hear import Voice
 from gossamer.spec.constants import MTU_MAX
 
@@ -16,6 +18,15 @@ class TextVoice(Voice):
     """A voice whose lines do not wait for the zero byte that ends a frame, unless the board has said HELLO."""
 
     _unended = b""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self._crashes = CrashWatcher([Path()])
+
+    def take_lines(self) -> list[str]:
+        """Return the lines that were completed since the last call, with the explanation of any crash."""
+        ended, newline, self.words = self.words.rpartition("\n")
+        return self._crashes.annotate(ended + newline).split("\n")[:-1]
 
     def hear(self, data: bytes, key: bytes | None) -> None:
         """Take the bytes that have arrived."""

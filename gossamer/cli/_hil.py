@@ -15,7 +15,7 @@ from gossamer.cli._check import prepare
 from gossamer.cli._printing import typed_lines
 from gossamer.errors import RunError
 from gossamer.hil import Bench, Port
-from gossamer.hil.hear import Voice, hear, listen
+from gossamer.hil.hear import hear, listen
 from gossamer.link.lines import Stream
 from gossamer.native import rules_sources
 from gossamer.runs.bench import BenchRequest, known_boards, missing_ports, power_switches, prepare_wired
@@ -142,7 +142,7 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
 
     keyboard = Keyboard.for_fleet(fleet)
     typed: Callable[[], list[str]] = list
-    heard: dict[Port, tuple[Stream, Voice]] = {}
+    heard: dict[Port, tuple[Stream, TextVoice]] = {}
     deadline_s = float("inf") if time_s is None else time.monotonic() + time_s
     with _bench(paths) as bench, contextlib.ExitStack() as stack:
         stack.callback(lambda: _close(stream for stream, _ in heard.values()))
@@ -173,6 +173,8 @@ def monitor(paths: Sequence[str], time_s: float | None, fleet: Path | None = Non
                     stream.close()
                     del heard[port]
                     print_board(port, "gone")
+                    if keyboard is not None:
+                        keyboard.forget(port)
             if keyboard is not None:
                 for line in typed():
                     print(keyboard.type(line, {port: stream for port, (stream, _) in heard.items()}), flush=True)
@@ -202,12 +204,11 @@ def _close(streams: Iterable[Stream]) -> None:
         stream.close()
 
 
-def _show(stream: Stream, voice: Voice) -> bool:
+def _show(stream: Stream, voice: TextVoice) -> bool:
     """Print what a board said since; return whether it is still there."""
     before = voice.hello
     there = listen(voice, stream, None)
-    *lines, voice.words = voice.words.split("\n")
-    for line in lines:
+    for line in voice.take_lines():
         if line.strip():
             print(f"{voice.port.path}: {line.strip()}", flush=True)
     if voice.hello is not None and voice.hello != before:

@@ -270,6 +270,8 @@ class End:
             words = json.loads(payload)
             if "notice" in words:
                 words = json.loads(self._cipher.decrypt(base64.b64decode(words["notice"]), _NOTICE) or b"")
+                if "log" in words and 0 <= int(words["log"]) < self._nodes:
+                    self.on_log(int(words["log"]), str(words["text"]))
                 if "unencrypted" in words:
                     raise self._unencrypted_error(f"node {words['unencrypted']}", _UPGRADE_MEND)
             if "lost" in words and self._lost is not None:
@@ -278,8 +280,6 @@ class End:
             if "hang_up" in words:
                 self.on_hang_up(int(words["hang_up"]))
                 self._has_notice = True
-            if "log" in words and 0 <= int(words["log"]) < self._nodes:
-                self.on_log(int(words["log"]), str(words["text"]))
             if "receipt" in words:
                 for node in self._streams_of(end):
                     receipt = ENVELOPE.pack(self._session, 0) + ENVELOPE.pack(*self._got.get(node, (0, 0)))

@@ -13,6 +13,8 @@ from typing import Protocol
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer._crashes.explaining import explain
+from gossamer._crashes.reports import parse_line
 from gossamer._network.frames import wire_bytes
 from gossamer.errors import CoreError, GossamerError, NodeLostError, RunError
 from gossamer.link._in_process import InProcess
@@ -534,7 +536,8 @@ class Dialogue:
         if failure.code == _OUTSIDE_CORE:
             return RunError(failure.text, where)
         mend = self._mends.get(failure.code, "--resume continues from the last committed round")
-        return CoreError(failure.code, where, mend, failure.text)
+        fault = parse_line(failure.text)
+        return CoreError(failure.code, where, mend, f"{explain(fault)}; {failure.text}" if fault else failure.text)
 
     def _note_failed_start(self, node: int, round_: int, message: bytes) -> None:
         """Say once why a lost node cannot come back."""

@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Protocol
 
+from gossamer._crashes.explaining import CrashWatcher
 from gossamer._util.appending import append_bytes
 from gossamer.errors import NodeLostError
 from gossamer.spec.wire import CobsStream, cobs_encode
@@ -109,6 +110,7 @@ class NodeLog:
         self.path = path
         self._from = path.stat().st_size if path.exists() else 0
         self._noise_bytes = 0
+        self._crashes = CrashWatcher()
         self._tail = bytearray()  # The end of a flood, which `flush` writes.
         weakref.finalize(self, _move_to_file, self._tail, path)
         self.on_words: Callable[[str], None] = lambda words: None  # is given a copy of what `note` keeps
@@ -118,10 +120,16 @@ class NodeLog:
         """Return a node's log in a folder of logs, under the name by which `gossamer._results.logs` finds it."""
         return cls(folder / f"node-{node:05}.log")
 
-    def note(self, garbage: bytes) -> None:
-        """Keep what came over the line and is no frame: a boot log, or words of the node. A flood loses its middle."""
+    def note(self, garbage: bytes, *, is_whole: bool = False) -> None:
+        """Keep what came over the line and is no frame: a boot log, or words of the node. A flood loses its middle.
+
+        Unless it `is_whole`, it may end within a line. A crash is explained here, so that the log still names its
+        functions when the program has left the cache.
+        """
         words = garbage.strip(b"\xff\r\n").decode("utf-8", "replace")
-        text = stamped(words).encode()
+        is_whole = is_whole or garbage.startswith(b"\xff")  # The firmware begins its own lines so.
+        output = self._crashes.annotate(f"{words}\n" if is_whole else garbage.decode("utf-8", "replace"))
+        text = stamped(output.strip("\ufffd\r\n")).encode()
         if (room_bytes := _NOISE_BYTES_MAX - self._noise_bytes) >= 0:
             self.on_words(words)
             self._noise_bytes += len(text)

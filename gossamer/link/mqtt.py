@@ -10,7 +10,7 @@ after a broker came back both ends say what they have and give again what is mis
 |---|---|
 | gossamer/RUN/node/N/in, out | frames to and from node N |
 | gossamer/RUN/node/all/in, out | the same for all nodes, in batches, if the gateway was started with `--batch` |
-| gossamer/RUN/ctl/END | what an end has (JSON); from the gateway also encrypted notices |
+| gossamer/RUN/ctl/END | what an end has (JSON); also encrypted notices |
 | gossamer/RUN/ctl/change | a coordinator came, or leaves |
 | gossamer/RUN/node/N/metrics | node N's figures after each round (JSON), for any MQTT tool |
 
@@ -22,7 +22,7 @@ In a batch, each frame follows its node (u16) and its length (u32), and the whol
 batches count as node -1.
 
 What an end has includes {"encrypts": true}, and a peer without it is refused. A gateway's {"notice": BASE64} is
-encrypted JSON that holds what a node logs, or why it ended.
+encrypted JSON that holds what a node logs, or why it ended. A board reports a panic in the same way.
 
 A gateway and its coordinator add their `id`, their `session`, the numbers that they have `sent`, and the nodes whose
 messages have `gaps`; only those are resent. A new id shows that an end has restarted. The coordinator also says if the
@@ -203,7 +203,7 @@ class MqttCarrier:
         self._end.watches_gateway = True
 
     def keep_logs(self, keep: Callable[[int, str], None]) -> None:
-        """Call a function with the lines that a gateway in another process passes on from a node's log."""
+        """Call a function with the lines of a node's log that a board or a gateway in another process sends."""
         self._end.on_log = keep
 
     def announce(self) -> None:
@@ -225,7 +225,7 @@ class MqttCarrier:
 
     def _note_lost(self, node: int, why: str) -> None:
         self._closed.add(node)
-        self._end.on_log(node, f"gateway: {why}")
+        self._end.on_log(node, f"gateway: {why}" if self._end.watches_gateway else why)
         self._ended.append(NodeLostError([node], why, mend="--resume continues from the last committed round"))
 
     def _watch_broker(self) -> None:

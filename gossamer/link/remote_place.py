@@ -53,6 +53,7 @@ class RemotePlace(RoutedPlace):
         super().__init__(job, run_dir, route, patience, tell)
         self._run_key = key
         self._address = address
+        self._logs: list[NodeLog] = []
         self._has_gateway = route is job.experiment.emu  # Boards with a network of their own have none.
         check_remote_faults(job.experiment)
         if job.experiment.experiment.pace == "lockstep":
@@ -83,10 +84,10 @@ class RemotePlace(RoutedPlace):
         self._mqtt = self._closing.enter_context(opened)
         if self._has_gateway:
             self._mqtt.watch_gateway()
-            logs = [NodeLog.of(self._folder / "nodes", node) for node in range(self._nodes)]
-            for log in logs:
-                self._closing.callback(log.flush)
-            self._mqtt.keep_logs(lambda node, text: logs[node].note(text.encode(errors="replace")))
+        self._logs = [NodeLog.of(self._folder / "nodes", node) for node in range(self._nodes)]
+        for log in self._logs:
+            self._closing.callback(log.flush)
+        self._mqtt.keep_logs(lambda node, text: self._logs[node].note(text.encode(errors="replace"), is_whole=True))
         self._mqtt.announce()
         self._closing.callback(self._mqtt.announce)
         return self._mqtt

@@ -18,6 +18,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final
 
+from gossamer._crashes.symbols import Symbols, keep_symbols
 from gossamer._system import quoted
 from gossamer._util.cache import cached, forget_unused, reuse
 from gossamer._util.interrupts import in_threads, result_of, run_tool
@@ -43,6 +44,8 @@ FLAGS: Final = (
     *("-ffunction-sections", "-fdata-sections", "-fno-common", "-fno-math-errno", "-fno-trapping-math"),
     *("-fbuiltin", *_IDF_FLAGS, "-Wall", "-Wextra", "-Werror"),
 )
+# These let a node's crash be named by its line. They change no instruction (see `_to_assembly`).
+_LINE_TABLES: Final = ("-g1", "-gno-column-info")
 # Lets training use ee.ldf.128 (gs_panel_xtensa.h). QEMU's processor traps there, and a handler steps in.
 WIDE_LOADS: Final = ("-DGS_WIDE_LOADS",)
 # A trap's code must have no hardware loop: the processor does not go back while PS.EXCM is set.
@@ -53,10 +56,12 @@ _TOOLCHAIN: Final = FIRMWARE / "toolchain"
 _KERNELS: Final = (FIRMWARE / "q8", FIRMWARE / "f32", FIRMWARE / "signal")
 _FOLDERS: Final = (_TOOLCHAIN / "include", *_KERNELS, *NODE_FOLDERS)
 BARE: Final = FIRMWARE / "port" / "bare"  # what boards without an operating system share
-# Of it, all that a program needs but is the node itself.
+_OF_NODES: Final = (FIRMWARE / "node", BARE, FIRMWARE / "port/esp32s3", FIRMWARE / "port/xtensa_qemu")
+# Of BARE, all that a program needs but is the node itself.
 BARE_RUN_TIME: Final = tuple(BARE / name for name in ("start.S", "vectors.S", "gs_libc.c", "gs_processor.c"))
 SELFTEST: Final = FIRMWARE / "selftest" / "main.c"
 MEASURE: Final = FIRMWARE / "selftest" / "measure.c"
+_ID_DIGITS: Final = 8
 _TIMEOUT_S: Final = 300
 _LINES_SHOWN: Final = 12
 
@@ -137,34 +142,48 @@ def build_cached(
     flags: Sequence[str] = (),
     symbols: Mapping[str, int] = MappingProxyType({}),
 ) -> Image:
-    """Build a program into the cache, under a hash of everything that decides its bytes. Raises ToolchainError."""
+    """Build a program into the cache, under a hash of everything that decides its bytes. Raises ToolchainError.
+
+    A node gets that hash as its id, which it reports at a crash, and by which its symbols are then found.
+    """
     digests = _digests(toolchain, sources, Inputs(flags, [*_FOLDERS, *include, _TOOLCHAIN]))
     words = [target, *FLAGS, *flags, *_WITHOUT_LOOPS, *_LINK_FLAGS, repr(sorted(symbols.items()))]
     key = hashlib.sha256("\0".join(words).encode())
-    key.update("".join(digests.values()).encode() + script.read_bytes())
+    key.update("".join(digests.values()).replace(toolchain.prefix, "").encode() + script.read_bytes())
+    build = key.hexdigest()[:_ID_DIGITS] if BARE / "main.c" in sources else None  # It is the same on every machine.
+    if build is not None:
+        symbols = {**symbols, "gs_build_id": int(build, 16)}
+    key.update("\0".join([toolchain.prefix, *_LINE_TABLES]).encode())
     kept = cache_folder().parent / "images" / f"{key.hexdigest()[:24]}-{name}"
-    if reuse(kept):
-        return _image(toolchain, kept)
 
     def link(output: Path) -> None:
         build_image(toolchain, sources, script, output, target=target, include=include, flags=flags, symbols=symbols)
 
-    cached(kept, link, is_shared=False)
-    forget_unused(kept.parent)
-    forget_unused(kept.parent.with_name("objects"))
+    if not reuse(kept):
+        cached(kept, link, is_shared=False)
+        forget_unused(kept.parent)
+        forget_unused(kept.parent.with_name("objects"))
+    if build is not None:
+        keep_symbols(Symbols(kept, toolchain.tool("addr2line")), build)
     return _image(toolchain, kept)
 
 
 def _object(
     toolchain: Toolchain, target: Target, source: Path, folders: Sequence[Path], digest: str, flags: Sequence[str]
 ) -> Path:
-    words = [*FLAGS, *flags]
+    is_of_node = source.name == "rules.c" or any(map(source.is_relative_to, _OF_NODES))
+    words = [*FLAGS, *flags, *(_LINE_TABLES if is_of_node else ())]
     key = hashlib.sha256("\0".join([target, *words, digest]).encode())
     kept = cache_folder().parent / "objects" / f"{key.hexdigest()[:24]}-{source.stem}.o"
-    words += [f"-I{folder}" for folder in folders]
+    words += [*(f"-I{folder}" for folder in folders), *_relative_paths(source)]
     # Different programs share the firmware's objects, and parallel workers may be building two of them.
     is_shared = source.is_relative_to(FIRMWARE)
     return cached(kept, lambda output: _compile(toolchain, target, source, words, output), is_shared=is_shared)
+
+
+def _relative_paths(source: Path) -> list[str]:
+    """Return the flags that keep this machine's folders out of the line tables, since installations share objects."""
+    return [f"-fdebug-prefix-map={folder}=." for folder in (Path.cwd(), source.parent, FIRMWARE.parent)]
 
 
 def _compile(toolchain: Toolchain, target: Target, source: Path, words: Sequence[str], output: Path) -> None:
@@ -186,7 +205,12 @@ def _to_assembly(toolchain: Toolchain, target: Target, source: Path, words: Sequ
     command = [toolchain.tool("gcc"), *words, kind, str(source), "-o", str(output)]
     _run(command, source.name, {"XTENSA_GNU_CONFIG": str(config)})
     moves = ".set gs_moves_are_branches, 1\n" if target is Target.ESP32S3 else ""
-    output.write_text(f'{moves}.include "esp32s3.inc"\n{output.read_text("utf-8")}', "utf-8", newline="\n")
+    text = output.read_text("utf-8")
+    # The assembler would align a label of the debug information as a branch target, and so change the code.
+    text = re.sub(r"^(\.L(?:B[BE]|CFI)\d+):$", r".set \1, .", text, flags=re.MULTILINE)
+    # Without a view, a source line begins only at the next instruction that the assembler knows, after our macros.
+    text = re.sub(r"^\t\.loc [\w ]+$", r"\g<0> view -0", text, flags=re.MULTILINE)
+    output.write_text(f'{moves}.include "esp32s3.inc"\n{text}', "utf-8", newline="\n")
 
 
 def _image(toolchain: Toolchain, elf: Path) -> Image:

@@ -9,9 +9,10 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from typing import Final
 
+from gossamer._crashes.reports import plain
 from gossamer.errors import RunError
 from gossamer.hil import Port
-from gossamer.hil._last_words import CRASH, plain
+from gossamer.hil._last_words import CRASH
 from gossamer.hil.flash import _restart_chip as restart_chip
 from gossamer.hil.usb import UsbBench
 

@@ -34,6 +34,7 @@ _DEFAULTS: Final[Mapping[Connection, tuple[str, ...]]] = {
     "UART": ("sdkconfig.defaults", "sdkconfig.serial"),
     "USB": ("sdkconfig.defaults", "sdkconfig.usb"),
 }
+_MAIN: Final = ("main/main.c", "main/last_panic.c", "main/last_panic.h", "main/CMakeLists.txt")
 _OPTIONS_VARIABLE: Final = "SDKCONFIG_DEFAULTS"  # ESP-IDF's own: files of options, with semicolons between them.
 
 
@@ -68,7 +69,7 @@ class NodeVariant:
             files["rules.c"] = rules.encode()
             lines.append("set(GOSSAMER_RULES rules.c)")
         lines += ["include($ENV{IDF_PATH}/tools/cmake/project.cmake)", "set(COMPONENTS main)", "project(gossamer_node)"]
-        files |= {name: (_PORT / name).read_bytes() for name in ("main/main.c", "main/CMakeLists.txt")}
+        files |= {name: (_PORT / name).read_bytes() for name in _MAIN}
         return files | {"CMakeLists.txt": "\n".join([*lines, ""]).encode(), "sdkconfig.defaults": b"\n".join(options)}
 
 

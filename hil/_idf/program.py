@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._crashes.symbols import keep_symbols, symbols_of_project
 from gossamer.hil._idf.contents import Table, parse_table
 from gossamer.hil._idf.idf import Idf, StaleBuildError
 
@@ -59,12 +60,13 @@ def clean_build(folder: Path) -> None:
 
 
 def read_program(folder: Path, *, uses_psram: bool) -> Program:
-    """Read what ESP-IDF has built in a folder. Raises OSError."""
+    """Read what ESP-IDF has built in a folder, and keep its symbols for a later crash. Raises OSError."""
     listed = json.loads((folder / "flasher_args.json").read_bytes())
     parts = {int(offset, 0): (folder / name).read_bytes() for offset, name in listed["flash_files"].items()}
     table = parse_table(parts[int(listed["partition-table"]["offset"], 0)])
     at = int(listed["app"]["offset"], 0)
     linked = (folder / listed["app"]["file"]).with_suffix(".map").read_text("utf-8", "replace")
+    keep_symbols(symbols_of_project((folder / listed["app"]["file"]).with_suffix(".elf")))
     static_bytes = sum(int(size, 16) for size in _STATIC.findall(linked))
     return Program(parts, table, len(parts[at]), dict(table.values())[at], static_bytes, uses_psram)
 

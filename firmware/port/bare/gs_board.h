@@ -98,6 +98,9 @@ void gs_board_draw(uint8_t *bytes, size_t len);
 /* Tell people what this board is, if there is anything to tell. */
 void gs_board_describe(void (*say)(const char *text));
 
+/* Make an access through a null pointer a fault. The chip's ROM has done so already. */
+void gs_board_guard_null(void);
+
 /* Power off. */
 _Noreturn void gs_board_stop(void);
 

@@ -16,6 +16,8 @@
 #define BOARD_RESET (*(volatile uint32_t *)0x9D020010u)
 #define RESET_VALUE 0xDEADu
 
+#define NULL_PAGES 16u /* of 4 KiB */
+
 #define INTERRUPT_UART (1u << 0)
 #define INTERRUPT_ETHERNET (1u << 1)
 #define INTERRUPT_TIMER (1u << 6)
@@ -184,6 +186,21 @@ void gs_board_init(void)
     gs_board_interrupt_after(gs_board_cycles(), TICK_CYCLES);
     GS_WRITE_REGISTER("intenable", INTERRUPT_UART | INTERRUPT_ETHERNET | INTERRUPT_TIMER);
     GS_WRITE_REGISTER("ps", 0u); /* no windows, kernel mode, all interrupts that are enabled */
+}
+
+/* This machine has RAM at address 0, which one TLB entry maps together with the program. A second entry for a page makes
+   every access to it a fault: EXCCAUSE 25 for data, and 17 for instructions. Ways 0 to 3 have four pages each. */
+void gs_board_guard_null(void)
+{
+    for (uint32_t page = 0; page < NULL_PAGES; ++page) {
+        register uint32_t attributes __asm__("a2") = 0;
+        register uint32_t entry __asm__("a3") = page << 12 | page / 4;
+        __asm__ volatile(".byte 0x20, 0xe3, 0x50\n" /* wdtlb a2, a3 */
+                         ".byte 0x20, 0x63, 0x50"   /* witlb a2, a3 */
+                         :
+                         : "a"(attributes), "a"(entry)
+                         : "memory");
+    }
 }
 
 void gs_board_wait(void)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import hashlib
 import json
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
+from gossamer._crashes.symbols import Symbols, symbols_of_project
 from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.fleet._config.board import BoardKind
@@ -28,11 +28,10 @@ _COMPONENTS: Final = {"chip": "gossamer_emulator", "hil": "gossamer_hil"}
 
 @dataclass(frozen=True)
 class HookedProgram:
-    """A test build, and the tools that decode its backtraces."""
+    """A test build, and the symbols that decode its backtraces."""
 
     program: Program
-    elf: Path
-    addr2line: Path
+    symbols: Symbols
 
 
 def hooked_variants(
@@ -121,6 +120,4 @@ def _describe(variant: Variant, program: Program) -> HookedProgram:
         what = f"does not use Gossamer's fleet.cmake, which --on {variant.tested_on} needs"
         fix = f"include {LINK} in its CMakeLists.txt, as the projects of `gossamer new` do"
         raise RunError(what, str(variant.project), fix)
-    compiler = Path(description["c_compiler"])
-    addr2line = compiler.with_name(re.sub(r"gcc(?=(\.exe)?$)", "addr2line", compiler.name))
-    return HookedProgram(program, (folder / description["app_elf"]).resolve(), addr2line)
+    return HookedProgram(program, symbols_of_project((folder / description["app_elf"]).resolve()))

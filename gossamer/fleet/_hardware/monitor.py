@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import difflib
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final, Self
 
+from gossamer._crashes.explaining import CrashWatcher
+from gossamer._crashes.reports import plain
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._esp_idf.cmake import OUT, linked_folder
@@ -16,7 +19,6 @@ from gossamer.fleet._folder.register import Register
 from gossamer.fleet._hardware.console import RUNS, for_owner
 from gossamer.fleet._twin.log_lines import in_plain_words
 from gossamer.hil import Port
-from gossamer.hil._last_words import plain
 from gossamer.link.lines import Stream
 
 _LINE_BYTES_MAX: Final = 4096
@@ -25,13 +27,14 @@ _LINE_BYTES_MAX: Final = 4096
 class Keyboard:
     """Translate between the owner and the boards. A board is sent a class's name, and finds its number itself."""
 
-    def __init__(self, fleet: Fleet, register: Register) -> None:
+    def __init__(self, fleet: Fleet, register: Register, project: Path = Path()) -> None:
         self._classes, self._register = () if fleet.own.target else fleet.own.classes, register
         self._lessons = self._classes[:1] if fleet.learner.learns_normal else self._classes
         self._can_undo = "undo" in fleet.learner.requests
         self._can_forget = fleet.can_forget_others or fleet.learner.learns_normal
         self._numbers: dict[Port, int] = {}  # as boards have announced them
         self._unfinished: dict[Port, bytes] = {}
+        self._crashes: defaultdict[Port, CrashWatcher] = defaultdict(lambda: CrashWatcher([project]))
         self._chosen: str | None = None
         self._sent = ""
 
@@ -49,7 +52,7 @@ class Keyboard:
             fix = "run `gossamer fleet flash` first; if you did so with --out, name that folder here"
             raise RunError("no board has been flashed from this project yet", str(folder), fix)
         out = out or folder
-        return cls(FleetFolder.read(out).fleet, Register.read(out))
+        return cls(FleetFolder.read(out).fleet, Register.read(out), folder)
 
     @property
     def help(self) -> str:
@@ -68,11 +71,16 @@ class Keyboard:
         """Yield the lines that a board has completed."""
         *lines, rest = (self._unfinished.get(port, b"") + data).split(b"\n")
         self._unfinished[port] = rest[-_LINE_BYTES_MAX:]
-        for line in (plain(line.decode(errors="replace")) for line in lines):
+        text = self._crashes[port].annotate("".join(f"{line.decode(errors='replace')}\n" for line in lines))
+        for line in map(plain, text.split("\n")):
             if runs := RUNS.search(line):
                 self._numbers[port] = int(runs[1])
             if line and line != self._sent:  # the starters echo what they are sent
                 yield f"board {self._name(port)}  {in_plain_words(for_owner(line, self._classes), self._classes)}"
+
+    def forget(self, port: Port) -> None:
+        """Forget which build a board runs, since it may be flashed while its port is away."""
+        self._crashes.pop(port, None)
 
     def type(self, line: str, streams: Mapping[Port, Stream]) -> str:
         """Carry out a typed line, and return what to tell the owner."""

@@ -10,10 +10,10 @@ from contextlib import closing
 from typing import Final
 
 import gossamer
+from gossamer._crashes.reports import plain
 from gossamer.errors import RunError
 from gossamer.hil._idf.console import lines_after_restart
 from gossamer.hil._idf.contents import Board, connected, read_board
-from gossamer.hil._last_words import plain
 from gossamer.hil.usb import UsbBench
 
 _NVS_ENTRY_BYTES: Final = 32

@@ -189,6 +189,7 @@ class Air:
         self._duplicated: set[tuple[int, int, bytes]] = set()  # These arrivals of the radio will happen twice.
         self._silenced: set[int] = set()  # These boards have their radios off.
         self._last_texts: list[Event] = []  # of a board that has failed
+        self._failed: int | None = None  # its number
         self._logs = [NodeLog.of(folder / "nodes", board.number) for board in self.boards]
         (folder / "nodes").mkdir(parents=True, exist_ok=True)
         keep_out_of_git(folder, ["*/identity.bin"])
@@ -286,8 +287,10 @@ class Air:
             self.ms = min(self.ms + self._choose_step_ms(), until_ms)
             try:
                 events = self._step()
-            except RunError:
+            except RunError as error:
                 yield from self._logged(self._last_texts)
+                if self._failed is not None:
+                    self._logs[self._failed].note(f"error: {error}".encode(), is_whole=True)
                 raise
             yield from self._logged(events)
             self.after_step(self.ms)
@@ -306,7 +309,7 @@ class Air:
     def _logged(self, events: Iterable[Event]) -> Iterator[Event]:
         for event in events:
             if (line := event.log_line) is not None:
-                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {line}".encode())
+                self._logs[event.board].note(f"{event.ms / 1000:.2f} s: {line}".encode(), is_whole=True)
             yield event
 
     def _set_input(self, board: Board, key: int | Line | None, message: Message) -> None:
@@ -477,6 +480,7 @@ class Air:
             except RunError:
                 texts = [data for kind, data in told if kind == Line.TEXT.code]
                 self._last_texts = [event_of(board.number, Line.TEXT, data) for data in texts[-_LAST_TEXTS:]]
+                self._failed = board.number
                 raise
             finally:
                 while suspended:

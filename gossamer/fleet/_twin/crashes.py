@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import re
 import struct
-import subprocess
 from pathlib import Path
 from typing import Final
 
+from gossamer._crashes.symbols import Symbols
 from gossamer.errors import RunError, describe_ending
 
-_PLACE: Final = re.compile(r"(\w+)\S* at (.+:[1-9]\d*)")
 _PLACES_SHOWN: Final = 4
-_DECODE_WAIT_S: Final = 10
 
 
 def crash_error(message: bytes, status: int, program: Path, where: str) -> RunError:
@@ -25,12 +22,7 @@ def crash_error(message: bytes, status: int, program: Path, where: str) -> RunEr
 
 def _places(program: Path, addresses: list[int]) -> list[str]:
     """Return the innermost lines of the application, which alone has line tables; none without addr2line."""
-    if not addresses:
-        return []
-    command = ["addr2line", "-f", "-i", "-p", "-s", "-e", str(program), *map(hex, addresses)]
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=_DECODE_WAIT_S)
-    except OSError, subprocess.TimeoutExpired:
-        return []
-    places = dict.fromkeys(f"{line} in {function}" for function, line in _PLACE.findall(done.stdout))
+    frames = Symbols(program).decode([hex(address) for address in addresses]) or []
+    calls = [call for frame in frames for call in frame if call.place]
+    places = dict.fromkeys(f"{Path(call.place).name} in {call.function.partition('.')[0]}" for call in calls)
     return list(places)[:_PLACES_SHOWN]

@@ -60,7 +60,7 @@ def plan(project, monkeypatch):
         project / "espressif/tools/qemu-xtensa/9/qemu/bin" / QEMU,
         f'exec "{sys.executable}" -I "{HERE}/mock_qemu.py" "$@"',
     )
-    decode = 'shift 6; for address; do echo "function_$address at main.c:1"; done'
+    decode = 'shift 7; for address; do echo "$address: function_$address at main.c:1"; done'
     write_script(project / "idf/xtensa-esp32s3-elf-addr2line", decode)
     program = str(build_board(HERE.parent / "lamp_app.c"))
 
@@ -132,7 +132,7 @@ def test_an_output_that_differs_from_the_pc_fails(plan, capsys):
 @pytest.mark.long
 def test_a_panic_fails_the_job_with_its_backtrace(plan, capsys):
     plan(prints=CONSOLES["null"])
-    cause = "board 1", "at 2 s", "panic", "StoreProhibited", "function_0x42024692", "main.c:1", "1/console.log"
+    cause = "board 1", "at 2 s", "panic", "StoreProhibited", "function_0x42024695", "main.c:1", "1/console.log"
     assert mentions(failure(capsys, "--junit", "chip.xml"), *cause)
     assert mentions(ElementTree.parse("chip.xml").findtext(".//error"), *cause)
 
@@ -161,10 +161,10 @@ def test_other_faults_fail_the_job(plan, capsys, what, cause):
 @pytest.mark.parametrize(
     ("name", "cause", "innermost"),
     [
-        ("null", ("panic", "StoreProhibited", "address 0x00000000"), "0x42024692"),
+        ("null", ("panic", "a store to a null pointer", "StoreProhibited", "address 0x00000000"), "0x42024695"),
         ("check", ("panic", "ESP_ERR_NOT_FOUND"), "0x4037b98d"),
         ("spin", ("task watchdog", "'faulty' never waits"), "0x420246a2"),
-        ("critical", ("interrupt watchdog", "core 0"), "0x420246a2"),
+        ("critical", ("interrupt watchdog", "core 0"), "0x420246a5"),
         ("overflow", ("'faulty'", "overflowed its stack"), "0x4037b98d"),
     ],
 )

@@ -84,10 +84,12 @@ def test_a_callback_that_returns_after_the_end_only_gets_a_warning(try_loop):
         ("recurse", "task 'worker' overflowed its stack", "recurse(depth + 1)"),
     ],
 )
-def test_a_crash_is_named_with_its_line(try_loop, loop, cause, statement):
+def test_a_crash_is_named_with_its_line(try_loop, tmp_path, capfd, loop, cause, statement):
     (line,) = (number for number, text in enumerate(APP.read_text().splitlines(), 1) if statement in text)
     code, _, err = try_loop(loop)
     assert code == 2 and mentions(err, "board 0", cause, f"busy_app.c:{line} in ")
+    assert main(["logs", str(tmp_path / "run"), "--node", "0"]) == 0
+    assert mentions(capfd.readouterr().out, cause, f"busy_app.c:{line} in ")
 
 
 @pytest.mark.long

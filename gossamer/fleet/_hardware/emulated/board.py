@@ -15,10 +15,10 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Final
 
+from gossamer._crashes.reports import Fault
 from gossamer._util.appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.emulated import console
-from gossamer.fleet._hardware.emulated.console import Fault
 from gossamer.fleet._hardware.emulated.emulator import CONSOLE
 from gossamer.fleet._hardware.emulated.project import ChipProgram
 from gossamer.fleet._protocol.messages import Line
@@ -207,7 +207,7 @@ class ChipBoard(Board):
         self.margins.equal_answers += sum(kind == Line.WINDOW.code for kind, _ in on_chip)
 
     def _error(self, fault: Fault) -> RunError:
-        what = console.explain(fault, self.program.elf, self.program.addr2line)
+        what = console.explain(fault, self.program.symbols)
         where = f"board {self.number} ({self.trace.name}) at {self._step_ms[1] / 1000:g} s"
         return RunError(f"{what}\n  its console is in {self.folder / CONSOLE}", where)
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gossamer._crashes.symbols import Symbols
 from gossamer._system import IS_WINDOWS
 from gossamer._util.git import add_lines
 from gossamer.errors import RunError, need_linux
@@ -22,13 +23,12 @@ _USUAL_PSRAM_MB: Final = 8
 
 @dataclass(frozen=True)
 class ChipProgram:
-    """A build, with the emulator's command for it and the tools that decode its backtraces."""
+    """A build, with the emulator's command for it and the symbols that decode its backtraces."""
 
     program: Program
     flash_bytes: int
     command: Sequence[str]
-    elf: Path
-    addr2line: Path
+    symbols: Symbols
 
     def flash(self, image: bytes, identity: bytes) -> bytes:
         """Return the whole flash of a newly flashed board. Raises RunError."""
@@ -80,4 +80,4 @@ def _describe(variant: Variant, hooked: HookedProgram, qemu: Qemu) -> ChipProgra
     psram_mb = _psram_mb(variant) if hooked.program.uses_psram else 0
     command = qemu_command(qemu, psram_mb, is_octal=settings.get("SPIRAM_MODE_OCT") == "y")
     flash_mb = int(settings["ESPTOOLPY_FLASHSIZE"].strip('"MB'))
-    return ChipProgram(hooked.program, flash_mb << 20, command, hooked.elf, hooked.addr2line)
+    return ChipProgram(hooked.program, flash_mb << 20, command, hooked.symbols)

@@ -9,10 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, Self
 
+from gossamer._crashes.reports import Fault
 from gossamer.errors import RunError
 from gossamer.fleet._config.fleet import Fleet
 from gossamer.fleet._hardware.emulated import console
-from gossamer.fleet._hardware.emulated.console import Fault
 from gossamer.fleet._hardware.emulated.emulator import CONSOLE
 from gossamer.fleet._hardware.usb.installing import Installed
 from gossamer.fleet._hardware.usb.link import Link
@@ -199,7 +199,7 @@ class BenchAir(Air):
                 built = self._installed.programs[board.number]
                 where = f"board {board.number} ({self._installed.ports[board.number].path})"
                 where += f" at {max(self.ms, self._time_of(link)) / 1000:g} s"
-                raise RunError(console.explain(fault, built.elf, built.addr2line), where)
+                raise RunError(console.explain(fault, built.symbols), where)
             if link.has_restarted:
                 ms = max(map(self._time_of, self._running()))
                 link.close()

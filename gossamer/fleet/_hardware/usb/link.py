@@ -10,10 +10,10 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from gossamer._crashes.reports import Fault
 from gossamer._util.appending import append_bytes
 from gossamer.errors import RunError
 from gossamer.fleet._hardware.emulated import console
-from gossamer.fleet._hardware.emulated.console import Fault
 from gossamer.fleet._hardware.usb.packets import COUNTS, Packet, Splitter, pack
 from gossamer.fleet._protocol.messages import Line, time_of
 from gossamer.fleet._twin.boards import Event, Message, event_of

@@ -5,3 +5,5 @@
 /* The stand-in core of tests/arduino keeps this section through a deep sleep. */
 #undef RTC_DATA_ATTR
 #define RTC_DATA_ATTR __attribute__((section("rtc_data")))
+
+#define RTC_NOINIT_ATTR /* panic.c keeps that memory in a file. */

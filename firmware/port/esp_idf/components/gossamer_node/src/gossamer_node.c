@@ -57,6 +57,7 @@
 #endif
 
 static gs_node_t node;
+static const char *report;
 
 /* --- the node's port -------------------------------------------------------------------------------------------- */
 
@@ -255,6 +256,9 @@ static void start(void)
 #ifdef GS_HAS_LINK_CIPHER
     gs_link_cipher_start(key);
 #endif
+    if (report) {
+        gs_way_send_log(report);
+    }
     end_noise();
     const gs_err_t err =
         gs_node_init(&node, (uint16_t)identity.id, key, &port, image, identity.image_bytes, arena, arena_bytes);
@@ -324,6 +328,11 @@ static void run(void *arg)
 #else
     vTaskDelete(NULL);
 #endif
+}
+
+void gossamer_node_report(const char *text)
+{
+    report = text;
 }
 
 void gossamer_node_start(void)

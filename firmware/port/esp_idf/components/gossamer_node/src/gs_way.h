@@ -19,6 +19,9 @@ void gs_way_open(const gs_settings_t *settings, uint32_t node, uint32_t mtu);
 /* Send a frame; waits while the way cannot take it. */
 void gs_way_send(const uint8_t *frame, size_t len);
 
+/* Send a line for the run's log; see gossamer_node_report. */
+void gs_way_send_log(const char *text);
+
 /* Turn what came into a frame, in place; NULL: it was none, and what it said is done. */
 const uint8_t *gs_way_take(const gs_item_t *item, size_t *len);
 

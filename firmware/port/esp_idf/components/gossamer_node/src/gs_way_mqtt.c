@@ -26,6 +26,8 @@
 
 #ifdef CONFIG_GOSSAMER_WAY_MQTT
 
+#include "mbedtls/base64.h"
+
 #define QOS 1
 #define REST_BYTES 24u  /* "ctl/coordinator", "node/4294967295/out" */
 #define TOPIC_BYTES 72u /* "gossamer/", a run of 32 characters, "/" and the rest */
@@ -40,6 +42,8 @@
 #define STARVED_MS 10000u    /* of failures to send, until a lack of memory is reported */
 #define TELL_AGAIN_MS 10000u
 #define WHY_BYTES 144u
+#define LOG_BYTES 288u
+#define NOTICE "notice"      /* What is authenticated with a notice. */
 #define SENDING_BYTES 17300u /* of heap that sending was measured to take */
 
 static esp_mqtt_client_handle_t client;
@@ -290,6 +294,27 @@ static void publish(const char *topic, const uint8_t *message, size_t len)
         }
     }
     atomic_store(&is_sending, was_sending);
+}
+
+/* The line goes in an encrypted notice, as a gateway's do (gossamer/link/mqtt.py). Without memory it is dropped. */
+void gs_way_send_log(const char *text)
+{
+    static const char head[] = "{\"notice\": \"";
+    const size_t context_len = sizeof NOTICE - 1;
+    uint8_t encrypted[sizeof NOTICE + LOG_BYTES + GS_LINK_CIPHER_BYTES] = NOTICE;
+    uint8_t message[sizeof head + sizeof encrypted / 3 * 4 + 8];
+    size_t len =
+        (size_t)snprintf((char *)message, LOG_BYTES, "{\"log\": %u, \"text\": \"%.250s\"}", (unsigned)own, text);
+    if (!gs_link_encrypt(encrypted, context_len, message, len)) {
+        return;
+    }
+    uint8_t *base64 = message + sizeof head - 1;
+    (void)mbedtls_base64_encode(base64, sizeof message - sizeof head, &len, encrypted + context_len,
+                                len + GS_LINK_CIPHER_BYTES);
+    memcpy(message, head, sizeof head - 1);
+    base64[len++] = '"';
+    base64[len++] = '}';
+    publish(own_ctl_topic, message, sizeof head - 1 + len);
 }
 
 static void say_what_we_have(bool ask)

@@ -207,6 +207,14 @@ void gs_way_send(const uint8_t *frame, size_t len)
     write_line(encoded, count);
 }
 
+void gs_way_send_log(const char *text)
+{
+    static const uint8_t start[] = {0, 0xFF}; /* No frame of so few bytes begins with 0xFF. */
+    write_line(start, sizeof start);
+    write_line((const uint8_t *)text, strlen(text));
+    write_line(start, 1);
+}
+
 const uint8_t *gs_way_take(const gs_item_t *item, size_t *len)
 {
     *len = item->len;
