@@ -32,7 +32,10 @@ class Order(Enum):
 def comparable(x: NDArray[Any]) -> NDArray[np.float64]:
     """Standardize a few rows [n, d] for measuring distances, which a table's error codes must not dominate."""
     values = clip_codes(x.astype(np.float64)) if x.shape[1] <= TABLE_WIDTH_MAX else x.astype(np.float64)
-    return np.asarray((values - values.mean(axis=0)) / np.where(np.ptp(values, axis=0) > 0, values.std(axis=0), 1))
+    deviations = np.where(np.ptp(values, axis=0) > 0, values.std(axis=0), 1)
+    values -= values.mean(axis=0)
+    values /= deviations
+    return values
 
 
 def has_alike_neighbours(x: NDArray[Any], sources: NDArray[np.int64], classes: NDArray[np.int64]) -> bool:
