@@ -111,6 +111,14 @@ def test_the_estimate_is_close_below_the_measured_peak(file, engine, overrides, 
     assert all(0.75 < ours / 1e6 / peak < 1.05 for ours, peak in zip(need, measured_mb, strict=True)), need
 
 
+def test_nodes_that_are_processes_share_the_memory_but_not_the_address_space(file):
+    experiment = load_experiment(file, ["model.layers=[64,300,10]"])
+    need = footprint(experiment, 30, _memory.engine_at("host"), Samples())
+    assert 27e6 < need.resident_bytes < 35e6  # The proportional set sizes of such a run added up to 35 MB.
+    assert need.reserved_bytes < 10e6
+    assert _memory.engine_at("emu") is None
+
+
 def fitting(said):
     return int(re.search(r"([\d,]+) nodes would fit", said)[1].replace(",", ""))
 
