@@ -3,6 +3,7 @@
 import hashlib
 import json
 import re
+import shutil
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -67,6 +68,8 @@ class Application:
 
 @pytest.fixture(scope="session")
 def application(chain, tmp_path_factory):
+    if not shutil.which("addr2line"):
+        pytest.skip("addr2line is missing")
     folder = tmp_path_factory.mktemp("project") / "build"
     folder.mkdir()
     (folder / "app.c").write_text(SOURCE)

@@ -70,6 +70,26 @@ def test_a_watchdogs_warning_has_the_build_of_the_last_start():
     assert "has not said which build" in third
 
 
+def test_the_watchdog_blames_the_core_that_starves():
+    lines = ["Task watchdog got triggered.", " - IDLE1 (CPU 1)", "CPU 0: IDLE0", "CPU 1: busy"]
+    lines += [f"Print CPU {core} backtrace\nBacktrace: 0x4200000{core}:0x3fced800" for core in (0, 1)]
+    (line,) = explanations("".join(f"E (5) task_wdt: {line}\n" for line in lines) + "Rebooting...\n")
+    assert mentions(line, "'busy'", "0x42000001")
+
+
+@pytest.mark.parametrize(
+    ("line", "call"),
+    [
+        ("lmacTxFrame at ??:?", ("lmacTxFrame", "")),
+        ("start at start.o:0", ("start", "")),
+        (" (inlined by) Lamp::set(int, bool) at lamp.cpp:7 (discriminator 2)", ("Lamp::set(int, bool)", "lamp.cpp:7")),
+        ("policy_share at /home/me/project/build/mine.py:10", ("policy_share", "mine.py:10")),
+    ],
+)
+def test_a_line_of_addr2line_is_read(line, call):
+    assert symbols._parse_call(line) == call
+
+
 def test_other_output_passes_unchanged():
     output = f"{BOOT}assert failed: is only quoted\nGuru Meditation Error\ncause 28, pc 4037\nRebooting...\nhalf a li"
     assert CrashWatcher().annotate(output) == output
