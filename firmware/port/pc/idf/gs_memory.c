@@ -1,3 +1,6 @@
+#ifndef _DEFAULT_SOURCE
+#define _DEFAULT_SOURCE /* posix_memalign */
+#endif
 #include "gs_app_heap.h"
 
 #include <stdlib.h>
