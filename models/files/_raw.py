@@ -160,12 +160,14 @@ class Columns:
                     f"column {asked!r} is a feature, but also the label, group, specimen or split",
                     f"take it out of {findings.remedies.option('features')}",
                 )
-        rest = [name for name in names if name not in (*taken, *chosen)]
+        assigned = {*taken, *chosen}
+        rest = [name for name in names if name not in assigned]
         left = [(name, _reason(name, data, words, findings)) for name in rest]
         features = [name for name in chosen if name is not None]
         if data.features is None:
             features = [name for name, why in left if not why] or [name for name, why in left if why == WORDS]
-            left = [(name, why) for name, why in left if name not in features]
+            assigned.update(features)
+            left = [(name, why) for name, why in left if name not in assigned]
         if not features:
             findings.say("there are no feature columns", "add columns of numbers")
         if findings:
