@@ -31,6 +31,7 @@ _TOKEN: Final = re.compile(
     re.ASCII,
 )
 _FOREIGN: Final = re.compile(r"[^\t\n -~]")
+_UTF16: Final = re.compile(r"\0[^\0]\0")  # It has no byte order mark, or PowerShell's >> has appended it to UTF-8.
 _QUOTES: Final = "‘’‚“”„«»′″´"  # noqa: RUF001
 
 
@@ -69,7 +70,7 @@ def read_toml(path: Path, if_unreadable: str | None = None) -> TomlFile:
         raise _refusal(str(path), f"cannot be read: {error.strerror}", fix) from error
     except ValueError as error:  # The path has a null character.
         raise _refusal(str(path), f"cannot be read: {error}") from error
-    if "\0" in text[:2] and text.strip("\0"):  # This is UTF-16 without a byte order mark.
+    if "\0" in text and _UTF16.match(text, text.index("\0")):
         raise _refusal(str(path), _NOT_UTF8, SAVE_AS_UTF8)
     if guesses:  # A wrong guess of the code page would change names. It does no harm to comments.
         for token in re.finditer(_TEXT, text):

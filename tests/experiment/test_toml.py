@@ -39,6 +39,7 @@ REFUSED = {
     "no-break space": ("\r\nlr =\u00a00.1".encode("utf-16"), (":2:", "column 5", "no-break space", "ordinary space")),
     "a code page": ('# Küche\nname = "żółć"'.encode("cp1250"), (":2:", "UTF-8")),
     "no byte order mark": ("x = 1".encode("utf-16-le"), ("UTF-8",)),
+    "appended UTF-16": (b"x = 1\n" + "y = 2".encode("utf-16-le"), ("UTF-8",)),
     "no text": (b"\x81\x8d\xff", ("UTF-8",)),
 }
 
