@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,13 +13,14 @@ from typing import Final
 
 from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer._util.files import bundled
-from gossamer._util.whole_folder import entries, whole_folder
+from gossamer._util.whole_folder import copy_files, entries, whole_folder
 from gossamer.errors import RunError, describe_ending
 from gossamer.fleet._new.boards import choose_boards, write_boards
 from gossamer.fleet._new.tables import BoardTables, example_tables, write_tables
 from gossamer.runs._workflow import write_ci
 
 _EXAMPLES: Final = bundled("examples")
+_MADE: Final = ("traces", "runs", "build", "out", "__pycache__")  # An example's programs, or pip, make these.
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
@@ -134,7 +134,7 @@ def drafting(
 
     def check_empty() -> None:
         if folder.exists() and (not folder.is_dir() or entries(folder)):
-            raise RunError("already exists", str(folder), "delete it, or choose another name")
+            raise RunError("already exists", str(folder), "choose another name, or an empty folder")
 
     with whole_folder(folder, check_empty, last=start.file) as draft:
         _copy_starter(draft, kind)
@@ -157,7 +157,7 @@ def _copy_starter(folder: Path, kind: str) -> None:
     """Copy a starter's files, and name its experiment after the folder."""
     start, name = STARTS[kind], folder.name
     for source in filter(None, (start.example, f"start/{kind}")):
-        shutil.copytree(_EXAMPLES / source, folder, dirs_exist_ok=True, copy_function=shutil.copyfile, ignore=_made)
+        copy_files(_EXAMPLES / source, folder, without=_MADE)
     if start.board is not None:
         _add_board(_EXAMPLES / "start" / start.board, folder)
     file = folder / start.file
@@ -177,13 +177,8 @@ def next_commands(folder: Path, kind: str) -> tuple[str, ...]:
 def _add_board(source: Path, folder: Path) -> None:
     """Copy the shared files. Where a starter has a file of the same name, its text follows the shared one."""
     for path in filter(Path.is_file, source.rglob("*")):
-        if _made("", list(path.relative_to(source).parts)):
+        if any(part in _MADE for part in path.relative_to(source).parts):
             continue
         target = folder / path.relative_to(source)
         target.parent.mkdir(exist_ok=True)
         target.write_bytes(path.read_bytes() + (target.read_bytes() if target.exists() else b""))
-
-
-def _made(_: str, names: list[str]) -> list[str]:
-    """Name what an example's programs, or pip, made in its folder, which is no part of it."""
-    return [name for name in names if name in ("traces", "runs", "build", "out", "__pycache__")]

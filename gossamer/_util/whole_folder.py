@@ -13,7 +13,7 @@ import errno
 import json
 import os
 import shutil
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Container, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path, PurePosixPath
@@ -65,6 +65,18 @@ def whole_folder(
                 _exchange(draft, target, last, obsolete)
 
 
+def copy_files(source: Path, target: Path, without: Container[str] = ()) -> None:
+    """Copy a folder's files into another. Unlike `shutil.copytree`, raise the first OSError as it is."""
+    target.mkdir(parents=True, exist_ok=True)
+    for path in source.iterdir():
+        if path.name in without:
+            continue
+        if path.is_dir():
+            copy_files(path, target / path.name, without)
+        else:
+            shutil.copyfile(path, target / path.name)
+
+
 def recover(folder: Path) -> bool:
     """Undo what a killed `whole_folder` left in and beside a folder. Tell whether it had left anything inside."""
     with _between_exchanges(folder):
@@ -109,9 +121,12 @@ def _naming(folder: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        parts = Path(error.filename).parts if isinstance(error.filename, str | Path) else ()
-        if found := [at for at, part in enumerate(parts) if is_scratch(part)]:
-            raise OSError(error.errno, error.strerror, str(folder.joinpath(*parts[found[-1] + 3 :]))) from error
+        for name in error.filename2, error.filename:  # A copy's error has its target as the second name.
+            parts = Path(name).parts if isinstance(name, str | Path) else ()
+            if found := [at for at, part in enumerate(parts) if is_scratch(part)]:
+                raise OSError(error.errno, error.strerror, str(folder.joinpath(*parts[found[-1] + 3 :]))) from error
+        if error.filename is None and error.errno == errno.ENOSPC:  # A failed write names no file.
+            raise OSError(error.errno, error.strerror, str(folder)) from error
         raise
 
 

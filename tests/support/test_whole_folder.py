@@ -13,7 +13,7 @@ import pytest
 
 from gossamer._system import system
 from gossamer._util.scratch import scratch_folder, sweep
-from gossamer._util.whole_folder import entries, recover, whole_folder
+from gossamer._util.whole_folder import copy_files, entries, recover, whole_folder
 from gossamer.errors import GossamerError
 from tests.kills import after_each_write, everything, remains_of, visible
 
@@ -194,6 +194,20 @@ def test_errors_name_the_folder_and_not_its_draft(out):
     with pytest.raises(FileNotFoundError) as caught, whole_folder(out, lambda: None) as draft:
         (draft / "no/file").touch()
     assert caught.value.filename == str(out / "no/file")
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs Linux")
+@pytest.mark.parametrize("copies", [False, True])
+def test_a_full_disk_names_the_folder(out, tmp_path, copies):
+    fill(tmp_path / "source", {"sub": None, "sub/b": b"text"})
+    with pytest.raises(OSError, match="No space") as caught, whole_folder(out, lambda: None) as draft:
+        (draft / "sub").mkdir()
+        (draft / "sub/b").symlink_to("/dev/full")
+        if copies:
+            copy_files(tmp_path / "source", draft)
+        (draft / "sub/b").write_bytes(b"text")
+    assert Path(caught.value.filename).is_relative_to(out)
+    assert not out.exists()
 
 
 @pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")

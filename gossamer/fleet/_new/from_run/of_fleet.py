@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer._results.recorded import Recorded
+from gossamer._util.whole_folder import copy_files
 from gossamer.errors import RunError
 from gossamer.fleet._as_data.tables import read_fleet
 from gossamer.fleet._config.fleet import FleetLoader
@@ -49,7 +50,7 @@ def copy_fleet(run: Recorded, project: Path) -> tuple[dict[str, Any], list[str]]
 
 def _copy(source: Path, target: Path) -> None:
     if source.is_dir():
-        shutil.copytree(source, target, copy_function=shutil.copyfile)
+        copy_files(source, target)
     elif source.is_file():
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(source, target)
