@@ -9,7 +9,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
 
-from gossamer._crashes.reports import ELF_HASH, PANIC, RESET, Fault, parse_line, parse_panic, plain
+from gossamer._crashes.reports import ELF_HASH, PANIC, RESET, Fault, is_ordinary, parse_line, parse_panic, plain
 from gossamer._crashes.symbols import find_symbols
 
 EXPLANATION: Final = "crash: "  # It begins the line that is added to a board's output.
@@ -57,6 +57,9 @@ class CrashWatcher:
     def annotate(self, text: str) -> str:
         """Return the next output, which may begin or end within a line, with a line added after each crash."""
         *ended, rest = text.split("\n")
+        if ended and not self._report and is_ordinary(self._unfinished + text):  # A flood is not read line by line.
+            self._unfinished = rest[:_LINE_CHARACTERS_MAX]
+            return text
         parts = []
         for piece in ended:
             line, self._unfinished = plain(self._unfinished + piece), ""

@@ -66,6 +66,12 @@ def plain(line: str) -> str:
     return _NOT_TEXT.sub("", line).strip()
 
 
+def is_ordinary(text: str) -> bool:
+    """Tell whether no line of a text begins a report of a crash, or tells of a reset or a build."""
+    text = plain(text)
+    return not any(pattern.search(text) for pattern in (PANIC, RESET, ELF_HASH, EARLIER_PANIC, _TRAP))
+
+
 def parse_line(line: str) -> Fault | None:
     """Return the crash that one of Gossamer's nodes reports in a line."""
     if trap := _TRAP.search(line):
