@@ -61,6 +61,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_rows="",
         task=experiment.network.objective,
         placements={},
+        shards=[(np.zeros((2, 1)), np.arange(2))],
         privacy=None,
         image=b"",
         image_of=lambda node: b"",
