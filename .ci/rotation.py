@@ -27,6 +27,7 @@ class Subsystem:
     tests: Sequence[str] = ()
     always: Sequence[str] = ()
     steps: Sequence[str] = ()
+    passed_at: str = ""
 
 
 @dataclass(frozen=True)
@@ -38,7 +39,6 @@ class Rules:
     shared_sources: Sequence[str]
     growing: Sequence[str] = ()
     unrelated: Sequence[str] = ()
-    passed_at: str = ""
 
     @classmethod
     def read(cls) -> Rules:
@@ -73,6 +73,13 @@ def has_only_grown(path: str, commit: str) -> bool:
         return False
     now = (line.rstrip(" \\") for line in (ROOT / path).read_text("utf-8").splitlines())
     return all(line.rstrip(" \\") in now for line in git("show", f"{commit}:{path}"))  # Each search consumes `now`.
+
+
+@cache
+def changes_that_count(commit: str, growing: Sequence[str]) -> set[str]:
+    """Return the files that differ from a commit, except those of `growing` that have only gained lines."""
+    changed = changed_since(commit)
+    return changed - {path for path in matching(changed, growing) if has_only_grown(path, commit)}
 
 
 def matching(paths: Iterable[str], patterns: Sequence[str]) -> set[str]:
@@ -110,20 +117,17 @@ def rotated_out() -> list[str]:
     """Return what is left out. A file of several subsystems runs if any of them has changed."""
     rules = Rules.read()
     releases = re.findall(r'"([0-9a-f]{7,})",', (ROOT / "tests/compatibility/releases.py").read_text("utf-8"))
-    is_newer = rules.passed_at and git("rev-list", f"{releases[-1]}..{rules.passed_at}")
-    base = rules.passed_at if is_newer else releases[-1]
-    changed = changed_since(base)
-    changed -= {path for path in matching(changed, rules.growing) if has_only_grown(path, base)}
-    if matching(changed, rules.shared_sources):
-        return []
     test_files = git("ls-files", "tests/*/test_*.py")
     rotating: set[str] = set()
     needed: set[str] = set()
     for subsystem in rules.subsystems.values():
+        is_newer = subsystem.passed_at and git("rev-list", f"{releases[-1]}..{subsystem.passed_at}")
+        changed = changes_that_count(subsystem.passed_at if is_newer else releases[-1], tuple(rules.growing))
+        has_changed = matching(changed, rules.shared_sources) or rules.sources_among(changed, subsystem)
         files = matching(test_files, subsystem.tests)
         members = files | set(subsystem.steps)
         rotating |= members
-        needed |= members if rules.sources_among(changed, subsystem) else matching(members, subsystem.always)
+        needed |= members if has_changed else matching(members, subsystem.always)
         needed |= {file for file in files if is_concerned(file, changed)}
     turn = len(releases) % rules.turns
     return sorted(name for name in rotating - needed if zlib.crc32(name.encode()) % rules.turns != turn)

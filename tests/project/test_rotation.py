@@ -135,10 +135,10 @@ def test_only_changes_since_the_later_of_the_release_and_the_passed_commit_count
     git(clone, "commit", "-am", "radio")
     second = git(clone, "rev-parse", "HEAD")
     write(clone / "camera/new.c", "changed")
-    write(clone / ".ci/rotation.toml", f'passed_at = "{second}"\n{RULES}')
+    write(clone / ".ci/rotation.toml", RULES.replace("[radio]", f'[radio]\npassed_at = "{second}"'))
     assert left_out_in_three_turns(clone) == [FRAMES, FRAMES]
 
-    write(clone / ".ci/rotation.toml", f'passed_at = "{first}"\n{RULES}')
+    write(clone / ".ci/rotation.toml", RULES.replace("[radio]", f'[radio]\npassed_at = "{first}"'))
     write(clone / "tests/compatibility/releases.py", f'RELEASED = (\n    "{second}",\n)\n')
     assert subprocess.check_output([sys.executable, clone / ".ci/rotation.py"], text=True).split() == [FRAMES]
 
