@@ -139,8 +139,8 @@ def test_a_desk(tmp_path: Path) -> None:
         ('[[board]]\nnode = 1\nserial = ""', ["identifies its board"]),
         ('[[board]]\nnode = 1\nmac = "A"', ["mac is 'A', which is not a MAC address"]),
         ('[[board]]\nnode = 1\nname = "A"', ["unknown key 'name'"]),
-        ("[[board", ["cannot be read"]),
-        ("\xff", ["cannot be read"]),
+        ("[[board", ["boards.toml:1: not TOML"]),
+        ("\xff", ["boards.toml:1: not TOML"]),
     ],
 )
 def test_all_that_is_wrong_with_a_desk_is_told_at_once(tmp_path: Path, text: str, words: list[str]) -> None:
