@@ -134,7 +134,7 @@ def drafting(
 
     def check_empty() -> None:
         if folder.exists() and (not folder.is_dir() or entries(folder)):
-            raise RunError("already exists", str(folder), "choose another name, or delete it if it is not needed")
+            raise RunError("already exists", str(folder), "delete it if it is not needed, or choose another name")
 
     with whole_folder(folder, check_empty, last=start.file) as draft:
         _copy_starter(draft, kind)

@@ -63,7 +63,7 @@ def test_what_pip_compiled_stays_behind(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        (["new", "taken"], "taken: already exists; choose another name, or delete it if it is not needed"),
+        (["new", "taken"], "taken: already exists; delete it if it is not needed, or choose another name"),
         (["new", "my first"], "my first: is not a valid experiment name; use up to 64 letters"),
         (
             ["new", "x", "--from", "nothing"],
