@@ -36,11 +36,12 @@ pytestmark = pytest.mark.long
 def build_released(folder, changes):
     """Build the ESP-IDF component of 0.26.0 with today's core and stubs."""
     component = project.NODE.relative_to(ROOT)
-    with archive_of(RELEASE_0_26, component.as_posix()) as archive:
+    main = (project.PROJECT / "main/main.c").relative_to(ROOT)
+    with archive_of(RELEASE_0_26, component.as_posix(), main.as_posix()) as archive:
         unpack(archive, folder)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(project, "NODE", folder / component)
-        return build(folder, changes, None, f"-iquote{folder / component / 'portable'}")
+        return build(folder, changes, None, f"-iquote{folder / component / 'portable'}", main=folder / main)
 
 
 @contextmanager
