@@ -2,6 +2,7 @@
    over restarts. FAIL_AT likewise names a write to the partition `experiment` that fails. The program's calls of fwrite end
    here, because a definition in a program comes before the C library's. */
 #define _GNU_SOURCE
+#undef aligned_alloc /* This file replaces that of the C library, and not the one that counts for an application. */
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
