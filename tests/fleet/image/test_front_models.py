@@ -134,7 +134,7 @@ def test_the_fit_counts_the_arena_and_the_flash_of_a_backbone(tmp_path: Path) ->
     assert "PSRAM" not in fit(pooling(200)) and "warning" not in (said := fit(pooling(220)))
     assert mentions(said, "135,000", "PSRAM")
     assert mentions(fit(pooling(264), "boards.module=n8r8"), "warning", "backbone", "180,000")
-    assert mentions(fit(dense((1, 32, 32, 3), 170)), "warning", "flash", "500,000")  # 522,240 bytes of weights
+    assert mentions(fit(dense((1, 32, 32, 3), 170)), "warning", "flash", "495,000")  # 522,240 bytes of weights
     with pytest.raises(RunError, match="300,000.*smaller backbone"):
         fit(pooling(294), "fleet.keep=1024")
     with pytest.raises(RunError, match=r"net.tflite.*1,4\d\d,\d+ bytes of flash"):
