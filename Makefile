@@ -78,7 +78,7 @@ lint: setup-dev ## Check style, layout and layers, and that each included C file
 
 types: setup-dev ## Check types
 	mypy
-	mypy --platform win32 --cache-dir .mypy_cache/windows gossamer/_system/_windows.py
+	mypy --platform win32 --cache-dir .mypy_cache/windows gossamer/system/windows.py
 	cd firmware/port/esphome && mypy --config-file $(CURDIR)/pyproject.toml --cache-dir $(CURDIR)/.mypy_cache/esphome components
 
 generated: setup-dev ## Check that generated files are up to date
@@ -87,7 +87,7 @@ generated: setup-dev ## Check that generated files are up to date
 	python -m gossamer.codegen._tools.vector_unit --check
 	python -m gossamer.codegen._tools.operator_tables --check
 	python -m gossamer.codegen._tools.source_lists --check
-	python -m gossamer.cli._reference --check
+	python -m gossamer.cli.reference --check
 
 docs: ## Build the documentation site in build/docs/site; fail on a broken link
 	@scripts/setup docs
@@ -102,7 +102,7 @@ format: setup-dev ## Lay out Python and C, and write generated files
 	python -m gossamer.codegen._tools.operator_tables
 	python -m gossamer.codegen._tools.source_lists
 	clang-format -i $(FIRMWARE_C)
-	python -m gossamer.cli._reference
+	python -m gossamer.cli.reference
 
 bench: setup ## Run the benchmarks
 	@set -e; for file in benchmarks/*.py; do echo "$$file"; python "$$file" </dev/null; done

@@ -32,18 +32,18 @@ import soundfile
 from numpy.typing import NDArray
 from PIL import Image
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, declared, sketch_radio_options
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._image.front import front_features, runnable_front
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._image.recordings import scaling_for_spread
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._traces.trace import trace_of
-from gossamer.fleet._twin.boards import STEP_MS, Air, Board, build_board
-from gossamer.fleet._twin.radio.espnow import RadioModel
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, declared, sketch_radio_options
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.image.front import front_features, runnable_front
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.image.recordings import scaling_for_spread
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.traces.rows import blank_rows
+from gossamer.fleet.traces.trace import trace_of
+from gossamer.fleet.twin.boards import STEP_MS, Air, Board, build_board
+from gossamer.fleet.twin.radio.espnow import RadioModel
 from gossamer.spec.constants import BurstEvent, Note
 from gossamer.spec.front import to_bytes
 from gossamer.spec.wire import Header

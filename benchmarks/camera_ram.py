@@ -13,9 +13,9 @@ from pathlib import Path
 
 from cycles import SETTINGS, checked
 
-from gossamer._exporting.common import number_of_bytes
 from gossamer.codegen.export import compile_file
-from gossamer.twin_emu._cycles import DEFAULT
+from gossamer.exporting.common import number_of_bytes
+from gossamer.twin_emu.cycles import DEFAULT
 
 
 def main() -> None:

@@ -19,7 +19,7 @@ from other_processors import count_instructions
 from gossamer.cli._check import prepare
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, core_sources
-from gossamer.twin_emu._cycles import training
+from gossamer.twin_emu.cycles import training
 from tests.arduino import riscv
 
 EXPERIMENT = """\

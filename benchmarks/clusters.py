@@ -22,7 +22,7 @@ import yaml
 
 from gossamer.link.broker import require_broker
 from gossamer.link.ports import free_port
-from gossamer.twin_emu._machines.processes import resident_mib
+from gossamer.twin_emu.machines.processes import resident_mib
 
 ROOT = Path(__file__).parents[1]
 RELEASE_0_14 = "92991a3f"

@@ -21,10 +21,10 @@ import numpy as np
 from houses import House, open_house, random_house
 from tables import Rows, Script, Table, chosen_tables, table_parser
 
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._protocol.numbers import derived_ids
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.protocol.numbers import derived_ids
 from gossamer.spec.constants import BurstEvent, Note
 from gossamer.spec.messages import Metrics
 

@@ -11,7 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from gossamer.twin_emu._cycles import IN_RAM, link, run
+from gossamer.twin_emu.cycles import IN_RAM, link, run
 
 # Routine, arguments, measured cycles. `fir` is a fir_f32_t of 256 coefficients with a decimation of 4.
 CASES = (

@@ -21,8 +21,8 @@ from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.timing import Sample, Table, Work, nonnegative_least_squares
-from gossamer.timing._tuned import CYCLE_TABLES, NEWEST_TABLE, board_costs, board_table
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.timing.tuned import CYCLE_TABLES, NEWEST_TABLE, board_costs, board_table
+from gossamer.twin_emu.cycles.training import time_training
 
 CASES = 240
 UNMEASURED = ("check", "batch.draw")  # The cycle model's program leaves these parts of a round's training out.

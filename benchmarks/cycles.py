@@ -22,10 +22,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import (
     Activation,
     ConvOptions,
@@ -40,9 +40,9 @@ from gossamer.codegen.ir import (
     Tensor,
 )
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
-from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, time_model
-from gossamer.twin_emu._cycles.board import CLOCK_MHZ
-from gossamer.twin_emu._cycles.models import Timing
+from gossamer.twin_emu.cycles import DEFAULT, IN_RAM, Board, time_model
+from gossamer.twin_emu.cycles.board import CLOCK_MHZ
+from gossamer.twin_emu.cycles.models import Timing
 
 SETTINGS = Settings(target=Target.ESP32S3, fast_bytes=None)  # as on the command line
 # Espressif measured most layers with their tensors in PSRAM, behind the largest data cache.

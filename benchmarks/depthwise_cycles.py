@@ -24,12 +24,12 @@ import numpy as np
 from training_cycles import FUNCTIONS_SHOWN, UNTUNED
 
 from gossamer import toolchain
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.cli._check import prepare
 from gossamer.job import Job
 from gossamer.spec.nn import Model
-from gossamer.twin_emu._cycles.board import CLOCK_MHZ
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.twin_emu.cycles.board import CLOCK_MHZ
+from gossamer.twin_emu.cycles.training import time_training
 
 Table = dict[str, Any]
 BATCH = 8

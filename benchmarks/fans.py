@@ -20,13 +20,13 @@ from pathlib import Path
 import numpy as np
 from words import PAIRS, WORDS, Audio, Scene, digit_home, mixed, read
 
-from gossamer._starters import begin
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._scoring.events import LIMITS
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.spec._fronts._tables import RATE_HZ
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.scoring.events import LIMITS
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.spec.fronts.tables import RATE_HZ
+from gossamer.starters import begin
 
 TAUGHT_S = 32  # The lessons are over after this time.
 ASKED = 10  # Of these takes, the teacher says every second one.

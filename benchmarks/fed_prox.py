@@ -24,8 +24,8 @@ from gossamer.experiment import load_experiment
 from gossamer.native import core_sources
 from gossamer.rules import c_source, load
 from gossamer.rules.methods import source_of
-from gossamer.twin_emu._cycles.board import IN_RAM
-from gossamer.twin_emu._cycles.chip import link, run
+from gossamer.twin_emu.cycles.board import IN_RAM
+from gossamer.twin_emu.cycles.chip import link, run
 
 PLACES = ("native", "numpy", "cycles")
 RULES = """from gossamer.rules import Rules, f32, option

@@ -23,7 +23,7 @@ from typing import Final
 import numpy as np
 from checkouts import THIS, Checkout, Usage, side_by_side
 
-from gossamer._util.cache import cache_folder
+from gossamer.util.cache import cache_folder
 
 HERE: Final = Path(__file__).resolve().parent
 GESTURES: Final = ("punch.csv", "flex.csv")

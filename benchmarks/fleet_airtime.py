@@ -17,9 +17,9 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from gossamer._network._channel import Channel
 from gossamer.experiment import RadioSection
-from gossamer.fleet._trial.trial import TryRequest, open_try
+from gossamer.fleet.trial.trial import TryRequest, open_try
+from gossamer.network.channel import Channel
 from gossamer.spec.constants import SEAL_BYTES, MessageType
 
 DOOR: Final = Path(__file__).parents[1] / "examples/door"

@@ -27,13 +27,13 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from gossamer import toolchain
 from gossamer.cli import main as gossamer
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, Event, Message
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, Event, Message
 from gossamer.native import FIRMWARE, Inputs
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.spec.constants import PHASES
-from gossamer.toolchain import Target, _build
-from gossamer.twin_emu._cycles.chip import MODEL, Counts, run
+from gossamer.toolchain import Target, build
+from gossamer.twin_emu.cycles.chip import MODEL, Counts, run
 from gossamer.twin_emu.firmware import RUN_TIME
 from tests.fleet.esp_idf.portable_code import configure_components, portable
 
@@ -73,7 +73,7 @@ def record(file: Path, board: int, options: Sequence[str], folder: Path) -> list
             return events
 
     log = io.StringIO()
-    with patch("gossamer.fleet._trial.trial.Air", RecordingAir), redirect_stdout(log), redirect_stderr(log):
+    with patch("gossamer.fleet.trial.trial.Air", RecordingAir), redirect_stdout(log), redirect_stderr(log):
         status = gossamer(["fleet", "try", str(file), "-o", str(folder / "try"), *options])
         status = status or gossamer(["fleet", "build", str(file), "--out", str(folder / "out")])
     if status:
@@ -84,15 +84,15 @@ def record(file: Path, board: int, options: Sequence[str], folder: Path) -> list
 def link(options: Mapping[Path, Sequence[str]], elf: Path) -> toolchain.Image:
     """Compile each source with its options, through the toolchain's cache, and write a map beside the program."""
     tools = toolchain.find()
-    digests = _build._digests(tools, list(options), Inputs((), FOLDERS))
+    digests = build._digests(tools, list(options), Inputs((), FOLDERS))
     objects = [
-        _build._object(tools, Target.ESP32S3, source, FOLDERS, digests[source], words)
+        build._object(tools, Target.ESP32S3, source, FOLDERS, digests[source], words)
         for source, words in options.items()
     ]
     command = [tools.linker, "--gc-sections", "--no-relax", "-T", str(MODEL / "link.ld"), f"-Map={elf}.map"]
     command += ["--defsym=gs_psram=gs_psram_begin", "--defsym=GS_STACK_BYTES=32768"]
     subprocess.run([*command, *objects, "-o", elf], check=True)
-    return _build._image(tools, elf)
+    return build._image(tools, elf)
 
 
 def measure(options: Mapping[Path, Sequence[str]], elf: Path) -> tuple[dict[str, Counts], Counter[str], bytes]:

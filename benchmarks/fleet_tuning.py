@@ -26,18 +26,18 @@ from sklearn.linear_model import LogisticRegression
 
 import gossamer as gs
 from gossamer import models
-from gossamer._fitting.settings import tune_settings
-from gossamer._fitting.spreading import label_next, spread_labels
 from gossamer.experiment._dump import dump
-from gossamer.fleet._config.front import FrontSection
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.front import front_features
-from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
-from gossamer.fleet._replay.recall import recall
-from gossamer.fleet._traces.trace import NOBODY
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._trial.what_if import History
-from gossamer.fleet._weights.starting import read_given
+from gossamer.fitting.settings import tune_settings
+from gossamer.fitting.spreading import label_next, spread_labels
+from gossamer.fleet.config.front import FrontSection
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.front import front_features
+from gossamer.fleet.image.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
+from gossamer.fleet.replay.recall import recall
+from gossamer.fleet.traces.trace import NOBODY
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.trial.what_if import History
+from gossamer.fleet.weights.starting import read_given
 from gossamer.runs.cores import on_cores
 from gossamer.runs.watching import Watcher
 from gossamer.spec.front import to_bytes

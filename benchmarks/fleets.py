@@ -27,10 +27,10 @@ from pathlib import Path
 import numpy as np
 
 from gossamer import models
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._traces.trace import find_traces, read_trace
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.traces.trace import find_traces, read_trace
+from gossamer.fleet.twin.boards import Air, build_board
 
 ROUND_MS, SAID_MS, ROUNDS = 4000, 2000, 200
 APP = """

@@ -13,11 +13,11 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.codegen._camera.text import camera_of
+from gossamer.codegen.camera.text import camera_of
 from gossamer.codegen.export import compile_file
 from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._cycles import DEFAULT
-from gossamer.twin_emu._cycles.frame import Source, time_frames
+from gossamer.twin_emu.cycles import DEFAULT
+from gossamer.twin_emu.cycles.frame import Source, time_frames
 
 SOURCES = (
     *(Source(fit=fit) for fit in ("CROP", "LETTERBOX", "STRETCH")),

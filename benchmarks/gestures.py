@@ -22,19 +22,19 @@ from scipy.ndimage import uniform_filter1d
 from scipy.signal import resample_poly
 from sklearn.ensemble import RandomForestClassifier
 
-from gossamer._starters import begin
-from gossamer.cli._new_signals import learn_signals
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
-from gossamer.fleet._new.signals.windows import between_rests
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.fleet._weights.starting import image_of
+from gossamer.cli.new_signals import learn_signals
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.new.signals import Plan, Request, Stretch, make_plan, read_signals, write_trace
+from gossamer.fleet.new.signals.windows import between_rests
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
+from gossamer.fleet.weights.starting import image_of
 from gossamer.models.files import F64, Recording, by_class
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.spotting import UNKNOWN
+from gossamer.starters import begin
 
 Figures = Iterator[tuple[str, float]]
 GRAVITY = 9.81

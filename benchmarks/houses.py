@@ -24,23 +24,23 @@ import numpy as np
 from bursts import LEARNERS, LOSS, TEACH, ScriptedAir, Situation, Step, Task, read_task, write_fleet
 from numpy.typing import NDArray
 
-from gossamer._api._try import try_request
-from gossamer._starters import begin
-from gossamer._util.flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.wear import journal_years_at, noted_bytes, steady_years
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.playing import true_spans
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._traces.trace import trace_of
-from gossamer.fleet._trial.trial import open_try
-from gossamer.fleet._twin.boards import STEP_MS, Event
-from gossamer.fleet._twin.energy import Meter
-from gossamer.fleet._weights.starting import image_of
-from gossamer.hil._idf.partition_tables import TABLES, places_of
+from gossamer.api.fleet_trial import try_request
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.wear import journal_years_at, noted_bytes, steady_years
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.playing import true_spans
+from gossamer.fleet.traces.rows import blank_rows
+from gossamer.fleet.traces.trace import trace_of
+from gossamer.fleet.trial.trial import open_try
+from gossamer.fleet.twin.boards import STEP_MS, Event
+from gossamer.fleet.twin.energy import Meter
+from gossamer.fleet.weights.starting import image_of
+from gossamer.hil.idf.partition_tables import TABLES, places_of
 from gossamer.spec.constants import BurstEvent, Note
+from gossamer.starters import begin
+from gossamer.util.flash_chip import SECTOR_BYTES, SECTOR_ERASE_US, SECTOR_ERASES_MAX
 
 YEAR_S = 365 * 86_400
 STEADY_S = 30  # A program gives each teacher a label at this interval.

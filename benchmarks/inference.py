@@ -26,8 +26,8 @@ from typing import Any
 import numpy as np
 from tflite_micro.python.tflite_micro import runtime
 
-from gossamer.codegen._inspection import host, oracle
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import host, oracle
 from gossamer.codegen.program import Settings
 from gossamer.models import zoo
 from gossamer.native import FAST, NATIVE, BuildError, shared_library

@@ -16,12 +16,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from gossamer import toolchain
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen._tools.vector_unit import INSTRUCTIONS
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._cycles import IN_RAM, probes, run
-from gossamer.twin_emu._cycles.job import build_job
+from gossamer.twin_emu.cycles import IN_RAM, probes, run
+from gossamer.twin_emu.cycles.job import build_job
 
 KEYWORDS = Path(__file__).parents[1] / "models" / "zoo" / "keywords_dscnn" / "keywords_dscnn_int8.tflite"
 LEAST_SHARE = 0.05

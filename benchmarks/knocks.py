@@ -20,9 +20,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._starters import begin
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.starters import begin
 
 TEACHERS = 3  # The door after these has no button presses.
 WINDOW_READINGS = 128

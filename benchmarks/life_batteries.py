@@ -36,8 +36,8 @@ from tables import chosen_tables, print_means, table_parser
 
 from gossamer import cli
 from gossamer.experiment import RadioSection
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.timing._power import Currents
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.timing.power import Currents
 from tests.arduino.boards import C3, DEFAULT_SCHEME, S3, Board
 from tests.arduino.building import build
 from tests.arduino.fleets import WAKE

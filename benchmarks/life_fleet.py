@@ -20,17 +20,17 @@ from bursts import LOSS, ScriptedAir
 from numpy.typing import NDArray
 from tables import C3_PRODUCTS_PER_MS
 
-from gossamer._util.flash_chip import SECTOR_ERASES_MAX
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._new.tables.writing import write_table
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._protocol.numbers import derived_ids
-from gossamer.fleet._twin.boards import STEP_MS, build_board
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.new.tables.writing import write_table
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.protocol.numbers import derived_ids
+from gossamer.fleet.twin.boards import STEP_MS, build_board
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.constants import BurstEvent, Note
+from gossamer.util.flash_chip import SECTOR_ERASES_MAX
 
 TEACH, UNDO, ASK = range(3)
 BURST_S = 60

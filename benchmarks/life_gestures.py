@@ -26,10 +26,10 @@ from pathlib import Path
 import numpy as np
 from gestures import Project, Setting, gestures_in, plan_of
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._image.windows import Windows
-from gossamer.fleet._new.signals import (
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.image.windows import Windows
+from gossamer.fleet.new.signals import (
     Background,
     Plan,
     Request,
@@ -40,20 +40,20 @@ from gossamer.fleet._new.signals import (
     read_signals,
     train_events,
 )
-from gossamer.fleet._new.signals.preview import _probabilities
-from gossamer.fleet._new.signals.sizing import front_of
-from gossamer.fleet._new.signals.splitting import Split
-from gossamer.fleet._new.signals.traces import as_trace, held_out_events
-from gossamer.fleet._new.signals.windows import between_rests
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._scoring.events import count_reports, list_mistakes, quiet_hours
-from gossamer.fleet._scoring.guesses import Guesses, Truths
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._trial.request import SURE
-from gossamer.fleet._trial.trial import Trying, TryRequest, open_try
-from gossamer.fleet._twin.boards import Event
-from gossamer.fleet._weights.starting import read_given
+from gossamer.fleet.new.signals.preview import _probabilities
+from gossamer.fleet.new.signals.sizing import front_of
+from gossamer.fleet.new.signals.splitting import Split
+from gossamer.fleet.new.signals.traces import as_trace, held_out_events
+from gossamer.fleet.new.signals.windows import between_rests
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.scoring.events import count_reports, list_mistakes, quiet_hours
+from gossamer.fleet.scoring.guesses import Guesses, Truths
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.trial.request import SURE
+from gossamer.fleet.trial.trial import Trying, TryRequest, open_try
+from gossamer.fleet.twin.boards import Event
+from gossamer.fleet.weights.starting import read_given
 from gossamer.models.files import F64, Recording, by_class
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes

@@ -18,7 +18,7 @@ from sklearn.exceptions import ConvergenceWarning
 from sklearn.neural_network import MLPClassifier
 from tables import Table
 
-from gossamer.fleet._image.image import scaling_of
+from gossamer.fleet.image.image import scaling_of
 from gossamer.spec.front import to_bytes
 
 Figures = dict[str, float]

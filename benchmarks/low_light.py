@@ -29,7 +29,7 @@ from numpy.typing import NDArray
 from PIL import Image, ImageOps
 
 from gossamer.cli import main as run_command
-from gossamer.fleet._traces.pictures import PICTURES
+from gossamer.fleet.traces.pictures import PICTURES
 
 SIDE, LESSONS, WAIT_S, NOISE = 96, 3, 10, 3
 GREY = np.array([[0.299], [0.587], [0.114]])

@@ -32,12 +32,12 @@ import machine_recordings as recordings
 import numpy as np
 from machine_recordings import Life
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._scoring.machines.anomalies import Faults
-from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.scoring.machines.anomalies import Faults
+from gossamer.fleet.scoring.scoring import Answers, judge_boards
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.twin.boards import Air, build_board
 
 ROOT = Path(__file__).parents[1]
 STARTER = ROOT / "examples/start/machine/machine.toml"

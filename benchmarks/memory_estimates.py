@@ -70,16 +70,16 @@ def status() -> dict[str, int]:
 def measure(name: str) -> str:
     """Run one experiment in this process, and return its line."""
     from gossamer.cli import main
-    from gossamer.runs import _memory
+    from gossamer.runs import memory
 
-    estimate, seen = _memory.footprint, []
+    estimate, seen = memory.footprint, []
 
     def noting(*arguments: Any) -> Any:
         """The last estimate is made when the job is ready, just before the simulation."""
         seen[:] = estimate(*arguments), status()
         return seen[0]
 
-    _memory.footprint = noting
+    memory.footprint = noting
     with tempfile.TemporaryDirectory() as folder, Path(os.devnull).open("w", encoding="utf-8") as nowhere:
         (file := Path(folder, "e.toml")).write_text(BASE, "utf-8")
         options = [f"--out={folder}/run", f"--engine={'numpy' if 'numpy' in name else 'native'}"]

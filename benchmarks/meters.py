@@ -25,15 +25,15 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from gossamer._starters import begin
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._scoring.machines.notices import Notices, judge_notices, teach_run
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.spec._holding import hold_states
-from gossamer.spec._learners.examples import nearest_guess
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.scoring.machines.notices import Notices, judge_notices, teach_run
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.trial.trial import TryRequest, try_boards
 from gossamer.spec.front import to_bytes
+from gossamer.spec.holding import hold_states
+from gossamer.spec.learners.examples import nearest_guess
+from gossamer.starters import begin
 
 U8 = NDArray[np.uint8]
 I64 = NDArray[np.int64]

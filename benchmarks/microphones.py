@@ -23,10 +23,10 @@ import soundfile
 from scipy.signal import butter, iirpeak, lfilter
 from words import LEVEL, PAIRS, Audio, Draw, across_the_room, echo, mixed, read, sensed
 
-from gossamer._starters import begin
-from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.spec._fronts._tables import RATE_HZ
+from gossamer.fleet.traces.tracks import Span, format_track
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.spec.fronts.tables import RATE_HZ
+from gossamer.starters import begin
 
 CLASSES = ("first", "second", "third")
 LESSONS = 3

@@ -22,12 +22,12 @@ from numpy.typing import NDArray
 
 import gossamer as gs
 from gossamer import models
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.native._plan import memory_plan
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.native.plan import memory_plan
 
 Samples = tuple[NDArray[Any], NDArray[Any]]
 Tables = dict[str, Any]

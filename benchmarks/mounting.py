@@ -19,11 +19,11 @@ from knocks import WINDOW_READINGS, random_rotation
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.fleet._image.recordings import scaling_for_spread
-from gossamer.spec._learners.examples import Examples
+from gossamer.fleet.image.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet.image.recordings import scaling_for_spread
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features, to_bytes
+from gossamer.spec.learners.examples import Examples
 
 Group = list[NDArray[np.int16]]  # The windows [n, readings, 3] of each class.
 TAUGHT = 20

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._cycles import IN_RAM, Timing, time_model
+from gossamer.twin_emu.cycles import IN_RAM, Timing, time_model
 
 SHOWN = ("lstm", "svdf", "matmul", "prelu", "copy", "join", "shift", "quantize", "softmax")
 SAMPLES = 2

@@ -13,14 +13,14 @@ import tempfile
 from pathlib import Path
 
 from gossamer import toolchain
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file, write_program
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Program, Settings, Target
 from gossamer.models import zoo
 from gossamer.native import FIRMWARE
-from gossamer.twin_emu._cycles import IN_RAM, run
-from gossamer.twin_emu._cycles.chip import MODEL
-from gossamer.twin_emu._cycles.job import write_job
+from gossamer.twin_emu.cycles import IN_RAM, run
+from gossamer.twin_emu.cycles.chip import MODEL
+from gossamer.twin_emu.cycles.job import write_job
 from gossamer.twin_emu.firmware import RUN_TIME
 
 BUILDS = (("-O2",), ("-Og", "-fno-shrink-wrap"), ("-Os",), ("-Og", "-DGS_KEEP_OPTIMIZATION"))

@@ -16,9 +16,9 @@ from collections import Counter
 from pathlib import Path
 
 import gossamer as gs
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Settings
 from gossamer.native import FIRMWARE
 

@@ -15,9 +15,9 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
 from gossamer.native import FIRMWARE
 
 RATE_HZ: Final = 50

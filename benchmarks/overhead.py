@@ -29,11 +29,11 @@ from rivals import gossamer_run
 from workloads import EXPERIMENT, WORKS, Work
 
 import gossamer as gs
-from gossamer._util import cache
 from gossamer.job import Job
 from gossamer.native import FAST, shared_library
 from gossamer.spec.settings import Settings
-from gossamer.toolchain import _install
+from gossamer.toolchain import installing
+from gossamer.util import cache
 
 Times = dict[str, float]
 
@@ -157,9 +157,9 @@ def cache_times() -> Times:
         for call in checks.call_args_list:
             cache.reuse(*call.args)
         times[f"a run on {place}"] = 1e3 * (time.process_time() - begun_s)
-    if _install.is_installed():
+    if installing.is_installed():
         begun_s = time.process_time()
-        _install._checksums(_install.cache_folder(), is_thorough=False)
+        installing._checksums(installing.cache_folder(), is_thorough=False)
         times["the toolchain"] = 1e3 * (time.process_time() - begun_s)
     return times
 

@@ -17,7 +17,7 @@ from statistics import fmean
 from senses import BUILT_IN, DIGITS, EXERCISES, EYE, Setting, write_sounds
 
 import gossamer as gs
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 
 TASKS = ("digits", "hands", "exercises")
 CASES = {

@@ -29,7 +29,7 @@ from typing import Any
 import numpy as np
 
 import gossamer as gs
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.runs.jobs import prepare
 from gossamer.twin_sim import open_place
 

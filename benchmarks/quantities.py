@@ -28,15 +28,15 @@ import numpy as np
 from life_fleet import BURST_S, GONE_S, UNDO, Boards, Project, Rows, running
 from numpy.typing import NDArray
 
-from gossamer._reader import read_run
 from gossamer.cli import main as gossamer
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._new.tables.writing import write_table
-from gossamer.fleet._scoring.errors import Estimates, reference_errors
-from gossamer.fleet._traces.targets import TARGET, full_rows
-from gossamer.fleet._weights.starting import image_of
-from gossamer.spec._fronts import F32
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.new.tables.writing import write_table
+from gossamer.fleet.scoring.errors import Estimates, reference_errors
+from gossamer.fleet.traces.targets import TARGET, full_rows
+from gossamer.fleet.weights.starting import image_of
+from gossamer.results.reader import read_run
+from gossamer.spec.fronts import F32
 
 TEACH_VALUE, ASK_VALUE = 3, 4  # These continue the actions of life_fleet.py.
 TEACHERS = 3

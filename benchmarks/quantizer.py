@@ -34,15 +34,15 @@ from onnxruntime import quantization
 from PIL import Image
 
 import gossamer as gs
-from gossamer.codegen._formats.channels import arranged_samples, to_file_layout
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._quantization._states import run_stream
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats.channels import arranged_samples, to_file_layout
+from gossamer.codegen.inspection import host
+from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._cycles import time_model
-from gossamer.twin_emu._cycles.board import CLOCK_MHZ
+from gossamer.codegen.quantization.states import run_stream
+from gossamer.twin_emu.cycles import time_model
+from gossamer.twin_emu.cycles.board import CLOCK_MHZ
 
 MEAN, DEVIATION = np.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]], np.float32)
 TIMED_BYTES_MOST = 3 << 20  # of constants; larger models take minutes to build for the cycle model

@@ -41,16 +41,16 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossamer.cli import main as run_command
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._scoring.events import LIMITS, rate_bound
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.spec._learners.examples import distance
-from gossamer.spec._spotting import spot_events
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import FEATURE_OFFSET, FEATURE_SCALE, scaling_of
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.scoring.events import LIMITS, rate_bound
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
 from gossamer.spec.front import to_bytes
+from gossamer.spec.learners.examples import distance
+from gossamer.spec.spotting import spot_events
 
 UNTAUGHT = 3  # the number of the board that is never taught
 APP = '#include "gossamer.h"\nvoid app_main(void) { static const gossamer_app_t app; gossamer_start(&app); }\n'

@@ -14,14 +14,14 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.emit import emit
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target
 from gossamer.toolchain import INSTRUCTIONS_A_CYCLE
-from gossamer.twin_emu._checks.inference import run_model, run_sources
-from gossamer.twin_emu._checks.model_check import SAMPLES_MOST
+from gossamer.twin_emu.checks.inference import run_model, run_sources
+from gossamer.twin_emu.checks.model_check import SAMPLES_MOST
 
 # In place of its output, the model gives the cycles of each call. Its state begins as zeros, as the arena does.
 JOB = """\

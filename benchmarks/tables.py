@@ -22,7 +22,7 @@ from houses import House, open_house
 from numpy.typing import NDArray
 from sklearn.ensemble import RandomForestClassifier
 
-from gossamer.fleet._image.recordings import scaling_for_spread
+from gossamer.fleet.image.recordings import scaling_for_spread
 from gossamer.spec.constants import BurstEvent
 from gossamer.spec.front import to_bytes
 

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import measure_scaling, read_recordings
-from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import measure_scaling, read_recordings
+from gossamer.fleet.scoring.scoring import Answers, judge_boards
+from gossamer.fleet.twin.boards import Event
+from gossamer.spec.spotting import UNKNOWN
 
 FLEET = """
 name = "long"

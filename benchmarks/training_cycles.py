@@ -13,7 +13,7 @@ from gossamer import toolchain
 from gossamer.cli._check import prepare
 from gossamer.job import Job
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.twin_emu.cycles.training import time_training
 
 EXAMPLES = [Path(__file__).parents[1] / "examples" / f"{name}.toml" for name in ("digits_gist", "digits_cnn")]
 UNTUNED = (*toolchain.WIDE_LOADS, "-DGS_TUNED=0")

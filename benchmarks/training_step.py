@@ -32,11 +32,11 @@ from pathlib import Path
 import numpy as np
 
 from gossamer import toolchain
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.cli._check import prepare
-from gossamer.experiment._experiment_file import with_overrides
+from gossamer.experiment.experiment_file import with_overrides
 from gossamer.job import Job
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.twin_emu.cycles.training import time_training
 
 STEPS = 27
 BATCHES = 10

@@ -25,8 +25,8 @@ from typing import Any
 import numpy as np
 
 import gossamer as gs
-from gossamer._study.trial_names import run_folder
 from gossamer.experiment import as_toml_line
+from gossamer.trials.trial_names import run_folder
 
 EXAMPLE = Path(__file__).parents[1] / "examples/digits_gist.toml"
 TINY = {"experiment.nodes": 3, "experiment.rounds": 2, "topology.kind": "ring"}

@@ -24,9 +24,9 @@ from unittest import mock
 import numpy as np
 
 from gossamer import models
-from gossamer._study import load_study
 from gossamer.job import Job
 from gossamer.spec.local import batch_positions
+from gossamer.trials import load_study
 
 STUDIES = Path(__file__).parents[1] / "studies"
 HONEST = 10

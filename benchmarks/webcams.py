@@ -28,7 +28,7 @@ import numpy as np
 from low_light import LESSONS, WAIT_S, Picture, Row, command, make_starter, write_trace
 from PIL import Image, ImageFilter, ImageOps
 
-from gossamer.fleet._traces.pictures import PICTURES
+from gossamer.fleet.traces.pictures import PICTURES
 
 SIDE = 240  # The frame of the starter's camera.
 ASKED = 20

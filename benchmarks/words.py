@@ -35,27 +35,27 @@ import soundfile
 from numpy.typing import NDArray
 from scipy.signal import fftconvolve, lfilter
 
-from gossamer._starters import begin
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.front import stream_features
-from gossamer.fleet._image.given_examples import command_rules, given_rows
-from gossamer.fleet._image.image import FEATURE_OFFSET, FEATURE_SCALE
-from gossamer.fleet._image.recordings import measure_scaling
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._scoring.events import LIMITS, rate_bound
-from gossamer.fleet._traces.audio import AUDIO, read_audio
-from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.tracks import Span, format_track
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.spec._fronts._tables import RATE_HZ
-from gossamer.spec._spotting import spot_events
-from gossamer.spec._verdicts import Listener, Verdict, heard_awake
-from gossamer.spec._wordings import cosine, fit, further_wordings, refine
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.front import stream_features
+from gossamer.fleet.image.given_examples import command_rules, given_rows
+from gossamer.fleet.image.image import FEATURE_OFFSET, FEATURE_SCALE
+from gossamer.fleet.image.recordings import measure_scaling
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.scoring.events import LIMITS, rate_bound
+from gossamer.fleet.traces.audio import AUDIO, read_audio
+from gossamer.fleet.traces.entries import Entry
+from gossamer.fleet.traces.tracks import Span, format_track
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
 from gossamer.spec.front import to_bytes
+from gossamer.spec.fronts.tables import RATE_HZ
+from gossamer.spec.spotting import spot_events
+from gossamer.spec.verdicts import Listener, Verdict, heard_awake
+from gossamer.spec.wordings import cosine, fit, further_wordings, refine
+from gossamer.starters import begin
 
 STEP, WINDOW, SLOT, CLIP = 640, 10240, 32 * 640, 10000  # samples: of the front end, per command, and of its clip
 STEP_MS, WINDOW_MS = 1000 * STEP // RATE_HZ, 1000 * WINDOW // RATE_HZ

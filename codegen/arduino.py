@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from gossamer._bundling import flatten_includes
-from gossamer.codegen._output import refuse_foreign
+from gossamer.bundling import flatten_includes
+from gossamer.codegen.output import refuse_foreign
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.native import FIRMWARE, core_sources, rules_text

@@ -10,24 +10,24 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer._util.formats import GENERATED_BANNER
-from gossamer.codegen import _literals
-from gossamer.codegen._arena.storage import Region, Storage
-from gossamer.codegen._esp32s3.cores import Split
-from gossamer.codegen._esp32s3.placement import key_of
-from gossamer.codegen._esp32s3.text import Block, Constant, for_esp32s3_only, pasted, second_half, start_second_half
-from gossamer.codegen._rows.strips import Strip
-from gossamer.codegen._rows.text import in_loop, strip_function
-from gossamer.codegen._weights_file import WeightsFile, declarations
+from gossamer.codegen import literals
+from gossamer.codegen.arena.storage import Region, Storage
+from gossamer.codegen.esp32s3.cores import Split
+from gossamer.codegen.esp32s3.placement import key_of
+from gossamer.codegen.esp32s3.text import Block, Constant, for_esp32s3_only, pasted, second_half, start_second_half
 from gossamer.codegen.ir import DType, Graph, Quantization, Tensor, shape_text
 from gossamer.codegen.kernels import header_of, sources_of
 from gossamer.codegen.lower import Call, Struct, Table
-from gossamer.codegen.lower._calls import Function
-from gossamer.codegen.lower._scans import Step
+from gossamer.codegen.lower.calls import Function
+from gossamer.codegen.lower.scans import Step
 from gossamer.codegen.program import Program, Target
-from gossamer.codegen.vector._scalars import InlineRoutine
+from gossamer.codegen.rows.strips import Strip
+from gossamer.codegen.rows.text import in_loop, strip_function
 from gossamer.codegen.vector.assembly import HEADER, in_c
+from gossamer.codegen.vector.scalars import InlineRoutine
 from gossamer.codegen.vector.words import WordRoutine
+from gossamer.codegen.weights_file import WeightsFile, declarations
+from gossamer.util.formats import GENERATED_BANNER
 
 Q8_VERSION = 1  # of the kernels' parameters; firmware/q8/gs_q8.h has the other half
 F32_VERSION = 1  # and firmware/f32/gs_f32.h
@@ -174,7 +174,7 @@ def _front_matter(program: Program, *, has_assembly: bool) -> Iterator[str]:
         f"Compile {own} with these kernels: {sources or 'none'}. --with-core copies them next to this file. "
         f"Otherwise take them from {' and '.join(rooms)}, and add {folders}. */"
     )
-    lines = textwrap.wrap(text, _literals.LINE - 3, break_on_hyphens=False)
+    lines = textwrap.wrap(text, literals.LINE - 3, break_on_hyphens=False)
     yield from (f"   {line}" for line in lines)
 
 
@@ -392,7 +392,7 @@ class _Source:
         names: list[str] = []
         structs = call.halves if isinstance(call, Split) else [call.parameters]
         for struct, own in zip(structs, (label, f"{label}b"), strict=False):
-            values = list(_literals.wrapped(self._members(struct, own, lines, own)))
+            values = list(literals.wrapped(self._members(struct, own, lines, own)))
             names.append(self._define(Constant(struct.ctype, own, None, values), lines, is_read_first=not names))
         return names
 
@@ -419,12 +419,12 @@ class _Source:
                 text = "{" + ", ".join(map(str, value)) + "}"
             elif isinstance(value, list):
                 rows = [self._members(row, f"{name}{i}", tables, f"{name}[{i}]") for i, row in enumerate(value)]
-                values = [line for row in rows for line in _literals.wrapped([f"{{{', '.join(row) or 0}}}"])]
+                values = [line for row in rows for line in literals.wrapped([f"{{{', '.join(row) or 0}}}"])]
                 text = self._define(Constant(value[0].ctype, name, len(rows), values), tables, is_read_first=True)
             elif isinstance(value, float):
-                text = _literals.real(value)
+                text = literals.real(value)
             else:
-                text = _literals.integer(int(value)) if not isinstance(value, str) else value
+                text = literals.integer(int(value)) if not isinstance(value, str) else value
             members.append(f".{member} = {text}")
         return members
 
@@ -452,7 +452,7 @@ class _Source:
                 lines.append(f"static const {_CTYPES[values.dtype.name]} *{label};")
                 return label
             element = f"_Alignas(16) {_CTYPES[values.dtype.name]}"
-            constant = Constant(element, label, max(1, values.size), list(_literals.rows(values)))
+            constant = Constant(element, label, max(1, values.size), list(literals.rows(values)))
             if key in self.program.placement.fast:
                 lines += constant.definition("GS_FAST ")
                 self.tables[key] = label

@@ -9,12 +9,10 @@ from enum import IntEnum, IntFlag
 from pathlib import Path
 from typing import Final
 
-from gossamer._util.formats import GENERATED_BANNER
-from gossamer.codegen._output import write_generated
+from gossamer.codegen.output import write_generated
 from gossamer.job import Job
 from gossamer.native import rules_text
-from gossamer.native._plan import memory_plan
-from gossamer.spec._roles import roles_of
+from gossamer.native.plan import memory_plan
 from gossamer.spec.constants import (
     CONFIG_WORDS,
     IMAGE_HEADER_BYTES,
@@ -38,6 +36,8 @@ from gossamer.spec.constants import (
     Unit,
 )
 from gossamer.spec.image import further_words, parse_image
+from gossamer.spec.roles import roles_of
+from gossamer.util.formats import GENERATED_BANNER
 
 _NAME: Final = "experiment"
 _RULES: Final = "rules.c"

@@ -7,16 +7,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
 
-from gossamer._system import system
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._kernel_copies import copies
-from gossamer.codegen._linking import with_link_check
-from gossamer.codegen._optimization import with_optimization
-from gossamer.codegen._output import write_all, write_generated
-from gossamer.codegen._weights_file import file_name
 from gossamer.codegen.emit import emit, weights_file
+from gossamer.codegen.formats.read import read_model
 from gossamer.codegen.ir import ModelError
+from gossamer.codegen.kernel_copies import copies
+from gossamer.codegen.linking import with_link_check
+from gossamer.codegen.optimization import with_optimization
+from gossamer.codegen.output import write_all, write_generated
 from gossamer.codegen.program import Program, Settings, compile_graph
+from gossamer.codegen.weights_file import file_name
+from gossamer.system import system
 
 __all__ = ["check_name", "compile_file", "export", "write_all", "write_program"]
 

@@ -6,22 +6,22 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from gossamer.codegen._arena import memory
-from gossamer.codegen._arena.ends import Ends
-from gossamer.codegen._arena.limits import INT16_OVER_LIMIT, check_flash, check_ram
-from gossamer.codegen._arena.packing import arena_bytes, pack_region
-from gossamer.codegen._arena.spilling import spill
-from gossamer.codegen._arena.storage import Layout, Region, buffers
-from gossamer.codegen._esp32s3 import placement
-from gossamer.codegen._esp32s3.channels import drop_constant_channels
-from gossamer.codegen._esp32s3.cores import Splitter
-from gossamer.codegen._esp32s3.placement import Placement
-from gossamer.codegen._passes import fold, shapes
-from gossamer.codegen._passes._refusals import check_one_scale
-from gossamer.codegen._rows.planner import Planner
+from gossamer.codegen.arena import memory
+from gossamer.codegen.arena.ends import Ends
+from gossamer.codegen.arena.limits import INT16_OVER_LIMIT, check_flash, check_ram
+from gossamer.codegen.arena.packing import arena_bytes, pack_region
+from gossamer.codegen.arena.spilling import spill
+from gossamer.codegen.arena.storage import Layout, Region, buffers
+from gossamer.codegen.esp32s3 import placement
+from gossamer.codegen.esp32s3.channels import drop_constant_channels
+from gossamer.codegen.esp32s3.cores import Splitter
+from gossamer.codegen.esp32s3.placement import Placement
 from gossamer.codegen.ir import Graph, ModelError, OperatorError
 from gossamer.codegen.lower import Call, Lowered, Table, lower_graph
-from gossamer.codegen.lower._padding import fold_padding
+from gossamer.codegen.lower.padding import fold_padding
+from gossamer.codegen.passes import fold, shapes
+from gossamer.codegen.passes.refusals import check_one_scale
+from gossamer.codegen.rows.planner import Planner
 from gossamer.codegen.vector.target import Choice, Vectorized, vectorize
 
 
@@ -110,7 +110,7 @@ def compile_graph(graph: Graph, settings: Settings | None = None, file: str | No
     try:
         graph = fold.fold(shapes.infer(graph))
         if settings.weight_bits != 8:
-            from gossamer.codegen._passes import subbyte
+            from gossamer.codegen.passes import subbyte
 
             graph = subbyte.requantize(graph, settings.weight_bits)
         lowered: Sequence[Lowered] = lower_graph(graph if settings.keep_all else fold_padding(graph))

@@ -1,5 +1,5 @@
 """Write a graph as a .tflite file, for the script of the starter `camera`."""
 
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 
 __all__ = ["write"]

@@ -16,22 +16,22 @@ TYPE_CHECKING = False  # as typing's, which takes longer to import than all of t
 if TYPE_CHECKING:
     from typing import Any, Final
 
-    from gossamer._api._compare import Comparisons, compare
-    from gossamer._api._export import Export, export
-    from gossamer._api._fit import FitResult, fit
-    from gossamer._api._judge import judge
-    from gossamer._api._run import check, load, run
-    from gossamer._api._study import StudyResult, study
-    from gossamer._api._try import FleetResult, try_fleet
-    from gossamer._results.comparison import Comparison
-    from gossamer._results.moments import Moment
-    from gossamer._testing import RunningBoard, RunningFleet
+    from gossamer.api.compare import Comparisons, compare
+    from gossamer.api.export import Export, export
+    from gossamer.api.fit import FitResult, fit
+    from gossamer.api.fleet_trial import FleetResult, try_fleet
+    from gossamer.api.judge import judge
+    from gossamer.api.run import check, load, run
+    from gossamer.api.study import StudyResult, study
     from gossamer.errors import ExperimentError, GossamerError, GossamerWarning
     from gossamer.experiment import Experiment
     from gossamer.record import Run
-    from gossamer.rules._attack_view import AttackView
-    from gossamer.runs._judging.verdict import Check, Verdict
-    from gossamer.runs._metrics.view import Evaluation
+    from gossamer.results.comparison import Comparison
+    from gossamer.results.moments import Moment
+    from gossamer.rules.attack_view import AttackView
+    from gossamer.runs.judging.verdict import Check, Verdict
+    from gossamer.runs.metrics.view import Evaluation
+    from gossamer.testing import RunningBoard, RunningFleet
     from gossamer.timing import Cost
 
 __all__ = [
@@ -71,34 +71,34 @@ if os.path.isfile(os.path.join(__path__[0], "models")):  # in a clone on Windows
 
 # The module that defines each name. It is imported on first use, so that `import gossamer` takes no time.
 _HOMES: Final = {
-    "Check": "gossamer.runs._judging.verdict",
-    "Comparison": "gossamer._results.comparison",
-    "Comparisons": "gossamer._api._compare",
+    "Check": "gossamer.runs.judging.verdict",
+    "Comparison": "gossamer.results.comparison",
+    "Comparisons": "gossamer.api.compare",
     "Cost": "gossamer.timing",
-    "AttackView": "gossamer.rules._attack_view",
-    "Evaluation": "gossamer.runs._metrics.view",
+    "AttackView": "gossamer.rules.attack_view",
+    "Evaluation": "gossamer.runs.metrics.view",
     "Experiment": "gossamer.experiment",
     "ExperimentError": "gossamer.errors",
-    "Export": "gossamer._api._export",
-    "FitResult": "gossamer._api._fit",
-    "FleetResult": "gossamer._api._try",
+    "Export": "gossamer.api.export",
+    "FitResult": "gossamer.api.fit",
+    "FleetResult": "gossamer.api.fleet_trial",
     "GossamerError": "gossamer.errors",
     "GossamerWarning": "gossamer.errors",
-    "Moment": "gossamer._results.moments",
+    "Moment": "gossamer.results.moments",
     "Run": "gossamer.record",
-    "RunningBoard": "gossamer._testing",
-    "RunningFleet": "gossamer._testing",
-    "StudyResult": "gossamer._api._study",
-    "Verdict": "gossamer.runs._judging.verdict",
-    "check": "gossamer._api._run",
-    "compare": "gossamer._api._compare",
-    "export": "gossamer._api._export",
-    "fit": "gossamer._api._fit",
-    "judge": "gossamer._api._judge",
-    "load": "gossamer._api._run",
-    "run": "gossamer._api._run",
-    "study": "gossamer._api._study",
-    "try_fleet": "gossamer._api._try",
+    "RunningBoard": "gossamer.testing",
+    "RunningFleet": "gossamer.testing",
+    "StudyResult": "gossamer.api.study",
+    "Verdict": "gossamer.runs.judging.verdict",
+    "check": "gossamer.api.run",
+    "compare": "gossamer.api.compare",
+    "export": "gossamer.api.export",
+    "fit": "gossamer.api.fit",
+    "judge": "gossamer.api.judge",
+    "load": "gossamer.api.run",
+    "run": "gossamer.api.run",
+    "study": "gossamer.api.study",
+    "try_fleet": "gossamer.api.fleet_trial",
 }
 
 

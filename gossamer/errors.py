@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from gossamer._system import IS_LINUX, IS_WINDOWS
 from gossamer.spec.constants import CORE_ERRORS
+from gossamer.system import IS_LINUX, IS_WINDOWS
 
 
 class GossamerError(Exception):

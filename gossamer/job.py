@@ -10,18 +10,18 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.interface import Interface
 from gossamer.experiment import Experiment
-from gossamer.experiment._placement import Placement
-from gossamer.experiment._privacy import Privacy
-from gossamer.spec._burst_plan import RoundPlans
-from gossamer.spec._roles import Roles
-from gossamer.spec._secret_draws import node_secret
-from gossamer.spec._tasks import TaskDefinition
+from gossamer.experiment.placement import Placement
+from gossamer.experiment.privacy import Privacy
+from gossamer.spec.burst_plan import RoundPlans
 from gossamer.spec.image import NodeImages
 from gossamer.spec.local import epoch_steps
 from gossamer.spec.nn import Model
 from gossamer.spec.plan import Plan
+from gossamer.spec.roles import Roles
+from gossamer.spec.secret_draws import node_secret
+from gossamer.spec.tasks import TaskDefinition
+from gossamer.util.interface import Interface
 
 
 def _undescribed() -> Interface:

@@ -38,13 +38,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer import __version__
-from gossamer._reader import Run, RunReader, read_run
-from gossamer._results.classes import ClassScores
-from gossamer._results.corrections import REVISION
-from gossamer._results.drafts import RoundWeights
-from gossamer._results.longer import is_longer
-from gossamer._results.own_files import COPIES, REPORT, has_record, is_free, remove_partial_files, rule_copies
-from gossamer._results.recorded import (
+from gossamer.errors import RunError, close_it
+from gossamer.experiment import Experiment
+from gossamer.experiment.kept_files import ORIGIN, with_kept_files
+from gossamer.place import Place, Row
+from gossamer.report import check_page
+from gossamer.results.classes import ClassScores
+from gossamer.results.corrections import REVISION
+from gossamer.results.drafts import RoundWeights
+from gossamer.results.longer import is_longer
+from gossamer.results.own_files import COPIES, REPORT, has_record, is_free, remove_partial_files, rule_copies
+from gossamer.results.reader import Run, RunReader, read_run
+from gossamer.results.recorded import (
     EVENTS,
     EXPERIMENT,
     FLEET,
@@ -67,19 +72,14 @@ from gossamer._results.recorded import (
     round_ends,
     way_on,
 )
-from gossamer._results.references import stored_references
-from gossamer._system import system
-from gossamer._util.files import whole_file, write_whole
-from gossamer._util.rows import json_lines
-from gossamer._util.settings import read_text
-from gossamer._util.whole_folder import recover, whole_folder
-from gossamer.errors import RunError, close_it
-from gossamer.experiment import Experiment
-from gossamer.experiment._kept_files import ORIGIN, with_kept_files
-from gossamer.place import Place, Row
-from gossamer.report import check_page
+from gossamer.results.references import stored_references
 from gossamer.spec.constants import WIRE_VERSION
-from gossamer.timing._workload import Workload
+from gossamer.system import system
+from gossamer.timing.workload import Workload
+from gossamer.util.files import whole_file, write_whole
+from gossamer.util.rows import json_lines
+from gossamer.util.settings import read_text
+from gossamer.util.whole_folder import recover, whole_folder
 
 __all__ = [
     "FLEET",

@@ -16,13 +16,13 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._results.recorded import honest_only
-from gossamer._results.standing import standing_scores
-from gossamer._util.files import sha256_of
-from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.record import Run
+from gossamer.results.recorded import honest_only
+from gossamer.results.standing import standing_scores
+from gossamer.util.files import sha256_of
+from gossamer.util.installing import install_extra
 
 _PARAM_CHARACTERS: Final = 500
 _BATCH: Final = 1000  # metrics a request; a server refuses more

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._system import system
 from gossamer.experiment import Profile
 from gossamer.link.lines import Stream
+from gossamer.system import system
 
 # The USB vendors of the ports that ESP32-S3 boards have: Espressif, Silicon Labs, WCH, FTDI.
 VENDORS: Final = (0x303A, 0x10C4, 0x1A86, 0x0403)

@@ -19,16 +19,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
-from gossamer._util.selftest import GROUPS, judge
 from gossamer.errors import RunError
-from gossamer.hil._backups import Borrowed, borrowed, sectors_of
+from gossamer.hil.backups import Borrowed, borrowed, sectors_of
 from gossamer.hil.bench import Port, as_mac
 from gossamer.hil.diagnosis import readable
 from gossamer.hil.flash import Told, side_by_side
 from gossamer.hil.stream import GREETING, SerialStream, gather
 from gossamer.link.lines import Stream
 from gossamer.toolchain import Image, esp32s3
+from gossamer.util.flash_chip import PAGE_BYTES, PAGE_PROGRAM_US, SECTOR_BYTES, SECTOR_ERASE_US
+from gossamer.util.selftest import GROUPS, judge
 
 CLOCKS_MHZ: Final = (240, 160)  # the rest is measured at the last
 CUTS: Final = 8

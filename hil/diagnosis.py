@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
-from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
-from gossamer.hil._devices import usb_ids
 from gossamer.hil.bench import VENDORS, Port
+from gossamer.hil.devices import usb_ids
 from gossamer.hil.stream import in_use, user_of
 from gossamer.toolchain import EsptoolError
+from gossamer.util.installing import install_extra
 
 
 class _Sign(NamedTuple):

@@ -13,13 +13,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
-from gossamer.hil._cables import FLASH_BAUD, ROM_BAUD, cable_log
-from gossamer.hil._devices import renamed
-from gossamer.hil._modules import check_module
 from gossamer.hil.bench import Contents, Port
+from gossamer.hil.cables import FLASH_BAUD, ROM_BAUD, cable_log
+from gossamer.hil.devices import renamed
 from gossamer.hil.diagnosis import (
     LoaderError,
     explain,
@@ -30,7 +28,9 @@ from gossamer.hil.diagnosis import (
     is_unconnected,
     tinyusb_error,
 )
+from gossamer.hil.modules import check_module
 from gossamer.hil.stream import SerialStream, in_use, user_of
+from gossamer.system import system
 from gossamer.toolchain import EsptoolError, end_esptool, esp32s3, esptool, pack_identity
 
 RETURN_S: Final = 3.0  # in which a port is there again after a reset

@@ -12,9 +12,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from gossamer._system import system
 from gossamer.errors import RunError
 from gossamer.hil.bench import Port
+from gossamer.system import system
 
 _NAME: Final = "gossamer-boards"
 _WORDS_BYTES_MAX: Final = 200

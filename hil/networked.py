@@ -9,18 +9,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._util.broker import Address
 from gossamer.errors import NodeLostError
 from gossamer.experiment import RouteSection
-from gossamer.hil._last_words import explain_loss
-from gossamer.hil._pacing import BROKER_WINDOW_FRAMES, board_patience
 from gossamer.hil.bench import Port
+from gossamer.hil.last_words import explain_loss
 from gossamer.hil.locks import Locks
+from gossamer.hil.pacing import BROKER_WINDOW_FRAMES, board_patience
 from gossamer.job import Job
 from gossamer.link import Carrier, Patience
 from gossamer.link.lines import Lines
 from gossamer.link.remote_place import RemotePlace
 from gossamer.place import Tell, tell_nobody
+from gossamer.util.broker import Address
 
 IDF_CLOCK_MHZ: Final = 240  # as sdkconfig.defaults sets it
 

@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Any, Final, Protocol, runtime_checkable
 
 from gossamer.errors import NodeLostError, RunError
-from gossamer.hil._last_words import crash_restarts, explain_loss
-from gossamer.hil._pacing import board_patience, line_window_frames, start_patience_s
-from gossamer.hil._power import PowerSwitch
 from gossamer.hil.bench import Bench, Contents, Port, as_mac, likeliest_first
-from gossamer.hil.hear import HELLO_S, Voice, hear
+from gossamer.hil.last_words import crash_restarts, explain_loss
+from gossamer.hil.listen import HELLO_S, Voice, hear
+from gossamer.hil.pacing import board_patience, line_window_frames, start_patience_s
+from gossamer.hil.power import PowerSwitch
 from gossamer.job import Job
 from gossamer.link.dialogue import NoHelloError
 from gossamer.link.lines import Line, NodeLog

@@ -9,12 +9,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from gossamer._system import IS_LINUX, IS_WINDOWS, system
-from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
-from gossamer.hil._devices import usb_ids
+from gossamer.hil.devices import usb_ids
 from gossamer.link.lines import Stream
 from gossamer.spec.wire import cobs_encode
+from gossamer.system import IS_LINUX, IS_WINDOWS, system
+from gossamer.util.installing import install_extra
 
 # Tells a program that measures or tests a board which of its two lines to use (firmware/port/esp32s3/gs_lines.c).
 GREETING: Final = b"\0" + cobs_encode(b"GOSSAMER?") + b"\0"

@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from gossamer._system import system
-from gossamer._util.installing import install_extra
 from gossamer.errors import RunError
-from gossamer.hil._devices import renamed
 from gossamer.hil.bench import VENDORS, Contents, Port, as_mac, likeliest_first
+from gossamer.hil.devices import renamed
 from gossamer.hil.flash import RETURN_S, Told, _restart_chip, ask_chip, flash_boards, side_by_side
 from gossamer.hil.locks import Locks
 from gossamer.hil.stream import SerialStream
+from gossamer.system import system
 from gossamer.toolchain import EsptoolError
+from gossamer.util.installing import install_extra
 
 _LOOK_AGAIN_S: Final = 0.05
 _LISTINGS: Final = 10

@@ -14,12 +14,12 @@ from typing import Final
 
 import numpy as np
 
-from gossamer._util.installing import pip_install
 from gossamer.errors import ExperimentError, GossamerError, Problem
-from gossamer.models._dataset import Dataset, frozen
-from gossamer.models._made import blobs, mnist_1d
-from gossamer.models._scaling import Scaling, standardized
-from gossamer.models._shapes import shapes
+from gossamer.models.dataset import Dataset, frozen
+from gossamer.models.made import blobs, mnist_1d
+from gossamer.models.scaling import Scaling, standardized
+from gossamer.models.shapes import shapes
+from gossamer.util.installing import pip_install
 
 _DISTRIBUTIONS = {"sklearn": "scikit-learn"}  # where a package is installed by another name
 

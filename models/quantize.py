@@ -10,12 +10,12 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._system import quoted
-from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import GossamerError
-from gossamer.models._tensorflow import seed, tensorflow
+from gossamer.models.tensorflow import seed, tensorflow
 from gossamer.models.zoo import Entry, Samples, get
-from gossamer.models.zoo._layers import build
+from gossamer.models.zoo.layers import build
+from gossamer.system import quoted
+from gossamer.util.outputs import check_outputs, starting_with
 
 _CALIBRATION: Final = 200  # training samples that set the ranges
 

@@ -8,10 +8,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from gossamer._util.outputs import check_outputs
-from gossamer.models._tensorflow import seed, tensorflow
+from gossamer.models.tensorflow import seed, tensorflow
 from gossamer.models.zoo import get
-from gossamer.models.zoo._layers import build
+from gossamer.models.zoo.layers import build
+from gossamer.util.outputs import check_outputs
 
 _PASSES: Final = 40  # forget the start: 0.9^40 is 1.5 %
 

@@ -249,9 +249,9 @@ def check_macos() -> None:
         "cycles": ("port/cycles/*.c",),
         "board": (*board, "../examples/door/main/*.c"),
     }
-    from gossamer.fleet._esp_idf.board_files import pins_folder
+    from gossamer.fleet.esp_idf.board_files import pins_folder
     from gossamer.native import core_sources
-    from gossamer.native._flags import NODE_FOLDERS
+    from gossamer.native.flags import NODE_FOLDERS
 
     core = core_sources()
     out = fresh("macos")

@@ -25,7 +25,7 @@ from urllib.parse import unquote, urlsplit
 
 from markdown_it import MarkdownIt
 
-from gossamer._extras.browser.starters import write_starter_site
+from gossamer.extras.browser.starters import write_starter_site
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 BUILD: Final = ROOT / "build" / "docs"

@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from gossamer.toolchain._debian import download
-from gossamer.toolchain._install import SUITE, _add_launchers, _copy_libraries
+from gossamer.toolchain.debian import download
+from gossamer.toolchain.installing import SUITE, _add_launchers, _copy_libraries
 
 FOLDER: Final = Path(__file__).resolve().parents[1] / "build/riscv"
 PACKAGES: Final = ("gcc-riscv64-unknown-elf", "libnewlib-dev", "libstdc++-riscv64-unknown-elf-dev")

@@ -23,8 +23,8 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer._results.comparison import compare
 from gossamer.record import Run, read_run
+from gossamer.results.comparison import compare
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "digits_faults.toml"
 SAMPLE_S = 5.0

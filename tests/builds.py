@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._util.cache import make_cache_folder
-from gossamer._util.files import whole_file
 from gossamer.native import FIRMWARE, BuildError, find_compiler
+from gossamer.util.cache import make_cache_folder
+from gossamer.util.files import whole_file
 
 BUILDS = [pytest.param(False, id="plain"), pytest.param(True, id="sanitized", marks=pytest.mark.long)]
 # It gives the test and its fixtures the argument `sanitize`. Sanitizers take long to compile, and zig has none.

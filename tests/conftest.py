@@ -24,8 +24,8 @@ import typer
 from hypothesis import settings
 
 from gossamer import native
-from gossamer._util.cache import cache_folder
 from gossamer.errors import GossamerError
+from gossamer.util.cache import cache_folder
 
 if TYPE_CHECKING:
     from pytest_timeout import Settings

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from gossamer._util.cache import cache_folder
+from gossamer.util.cache import cache_folder
 
 
 def local_ray(monkeypatch: pytest.MonkeyPatch, home: Path) -> Any:

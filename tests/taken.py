@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.runs.jobs import prepare
 from gossamer.spec.nn import Network, forward
 from gossamer.spec.settings import Settings

@@ -16,11 +16,11 @@ from gossamer.link.routed_place import RoutedPlace
 from gossamer.native import rules_sources
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.toolchain import INSTRUCTIONS_A_CYCLE
-from gossamer.twin_emu._machines.boot import Boot, Emulators
-from gossamer.twin_emu._machines.flash import SLOTS, address, replacing, save_slots, slot_address
-from gossamer.twin_emu._machines.monitor import TIMEOUT_S, Monitor
-from gossamer.twin_emu._machines.processes import ProcessEmulators
 from gossamer.twin_emu.firmware import has_counted_clock, identity, node_image
+from gossamer.twin_emu.machines.boot import Boot, Emulators
+from gossamer.twin_emu.machines.flash import SLOTS, address, replacing, save_slots, slot_address
+from gossamer.twin_emu.machines.monitor import TIMEOUT_S, Monitor
+from gossamer.twin_emu.machines.processes import ProcessEmulators
 
 LAST_WORDS_S: Final = 10.0  # for an emulator that may hang
 # While QEMU counts instructions, its clock can stop with the processor asleep, until something comes from outside. The
@@ -82,7 +82,7 @@ class EmuPlace(RoutedPlace):
         options = self._job.experiment.emu
         if options.backend == "process":
             return ProcessEmulators()
-        from gossamer.twin_emu._containers.containers import (
+        from gossamer.twin_emu.containers.containers import (
             ContainerEmulators,  # the SDK is an extra, and slow to import
         )
 

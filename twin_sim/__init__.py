@@ -10,7 +10,7 @@ from gossamer.job import Job
 from gossamer.place import Place, Tell, tell_nobody
 
 if TYPE_CHECKING:
-    from gossamer.timing._workload import Workload
+    from gossamer.timing.workload import Workload
 
 
 __all__ = ["build_core", "open_place"]
@@ -22,7 +22,7 @@ def build_core(where: str, image: bytes | None = None) -> None:
     Otherwise the first place that is opened builds it. The build is optimized for the layers of an experiment's
     `image`, and by default for perceptrons. Raises BuildError.
     """
-    from gossamer.native._units import FOR_PERCEPTRONS, tuning_flags
+    from gossamer.native.units import FOR_PERCEPTRONS, tuning_flags
 
     tuning = FOR_PERCEPTRONS if image is None else tuning_flags(image)
     if where == "host":
@@ -30,7 +30,7 @@ def build_core(where: str, image: bytes | None = None) -> None:
 
         node_program((), tuning)
     else:
-        from gossamer.native._core import library
+        from gossamer.native.core import library
 
         library(tuning=tuning)
 
@@ -49,12 +49,12 @@ def open_place(
     `where` is `sim` (engine `numpy` or `native`) or `host`; `threads` defaults to the cores; `tell` hears of
     faults. A caller that has the job's `workload` saves the place from working it out again.
     """
-    from gossamer.twin_sim._batteries import with_batteries
+    from gossamer.twin_sim.batteries import with_batteries
 
     place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
     if not (job.untranslated or (job.experiment.faults.has_attack and job.experiment.faults.attack_code)):
         return place
-    from gossamer.twin_sim._draft_place import DraftPlace
+    from gossamer.twin_sim.draft_place import DraftPlace
 
     return DraftPlace(place, job, run_dir, tell)
 

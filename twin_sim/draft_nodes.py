@@ -15,9 +15,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._network.frames import Frames, FrameTable
 from gossamer.job import Job
-from gossamer.native._core import core_path
+from gossamer.native.core import core_path
+from gossamer.network.frames import Frames, FrameTable
 from gossamer.rules.declare import Fields
 from gossamer.twin_sim.native_nodes import NativeNodes
 
@@ -33,7 +33,7 @@ class DraftNodes(NativeNodes):
     """Native nodes that call Python for their rules."""
 
     def __init__(self, job: Job, key: bytes, threads: int | None) -> None:
-        from gossamer.rules._drafts.program import Draft
+        from gossamer.rules.drafts.program import Draft
 
         programs = {role: getattr(job.experiment, role).program for role in ("policy", "schedule")}
         self._drafts = {role: program for role, program in programs.items() if isinstance(program, Draft)}
@@ -45,7 +45,7 @@ class DraftNodes(NativeNodes):
 
     def open(self, slots: Iterable[tuple[bytes, bytes]]) -> None:
         """Start all nodes anew, each with a new instance of its drafts."""
-        from gossamer.twin_sim._draft_calls import DraftCalls, rules_interface
+        from gossamer.twin_sim.draft_calls import DraftCalls, rules_interface
 
         self.close()
         core = core_path(self._job.image)

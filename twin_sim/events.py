@@ -17,21 +17,21 @@ from typing import Any, Final, NamedTuple, Protocol, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._network import Timetable
-from gossamer._network.frames import Frames, FrameTable
 from gossamer.experiment import chooses_steps
 from gossamer.job import Job
-from gossamer.link._events import ENDLESS, EventClock, let_leave
-from gossamer.link._in_process import InProcess
-from gossamer.link._states import StateLog
+from gossamer.link.events import ENDLESS, EventClock, let_leave
 from gossamer.link.free import FreeCoordinator, medium_of
+from gossamer.link.in_process import InProcess
+from gossamer.link.states import StateLog
+from gossamer.network import Timetable
+from gossamer.network.frames import Frames, FrameTable
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.rules.declare import Fields
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.image import shard_bytes
 from gossamer.spec.wire import Header
-from gossamer.timing._timeline import Timeline
-from gossamer.timing._workload import Workload
+from gossamer.timing.timeline import Timeline
+from gossamer.timing.workload import Workload
 from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
 from gossamer.twin_sim.watching import NodeStates

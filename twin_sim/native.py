@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.spec.constants import KEY_BYTES
-from gossamer.twin_sim._checkpoints import packed_checkpoints, stored_slots
+from gossamer.twin_sim.checkpoints import packed_checkpoints, stored_slots
 from gossamer.twin_sim.draft_nodes import nodes_for
 from gossamer.twin_sim.native_nodes import node_parts
 from gossamer.twin_sim.native_rounds import NativeCoordinator

@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.outcome import SCORES
-from gossamer._util.rows import RowColumns
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link import Coordinator
@@ -17,9 +15,11 @@ from gossamer.place import Row
 from gossamer.spec.constants import METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics
 from gossamer.twin_sim.native_nodes import NativeNodes
+from gossamer.util.outcome import SCORES
+from gossamer.util.rows import RowColumns
 
 if TYPE_CHECKING:
-    from gossamer.twin_sim._attacks.in_native import NativeAttack
+    from gossamer.twin_sim.attacks.in_native import NativeAttack
 
 _WORDS = len(METRIC_WORDS)
 _CRC = list(METRIC_WORDS).index("weights_crc")
@@ -43,7 +43,7 @@ class NativeCoordinator(Coordinator):
         self._ignorant = set(range(self._settings.nodes))  # who was not told its peers
         self._attack: NativeAttack | None = None
         if job.experiment.faults.has_attack:
-            from gossamer.twin_sim._attacks.in_native import NativeAttack
+            from gossamer.twin_sim.attacks.in_native import NativeAttack
 
             self._attack = NativeAttack(job, nodes)
         self.on_shared: Callable[[int], None] = lambda number: None  # is told a round in which all have shared

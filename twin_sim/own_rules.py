@@ -16,9 +16,9 @@ from gossamer.errors import CoreError
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.rules import Node, Program, RulesFaultError
-from gossamer.rules._sharing import Policy, Round
 from gossamer.rules.author import Message, Packed
 from gossamer.rules.declare import Fields
+from gossamer.rules.sharing import Policy, Round
 from gossamer.spec.array_message import is_rejected
 from gossamer.spec.constants import CORE_ERRORS
 from gossamer.spec.local import epoch_steps
@@ -28,10 +28,10 @@ from gossamer.spec.robust import liars, lie
 from gossamer.spec.settings import Settings
 from gossamer.spec.sharing import Messages, Parts, encode
 from gossamer.spec.topology import place_of
-from gossamer.twin_sim._broadcasts import broadcast, contents_of
-from gossamer.twin_sim._rules_engine import NodeEngine
-from gossamer.twin_sim._scored import renew_statistics
+from gossamer.twin_sim.broadcasts import broadcast, contents_of
+from gossamer.twin_sim.rules_engine import NodeEngine
 from gossamer.twin_sim.samples import Samples
+from gossamer.twin_sim.scored import renew_statistics
 
 
 @dataclass(frozen=True)

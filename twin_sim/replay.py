@@ -10,13 +10,13 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._network.shaping import LinkModel
-from gossamer._results.comparison import Parting
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.link import Coordinator
 from gossamer.link.journal import JOURNAL, read_journal
+from gossamer.network.shaping import LinkModel
 from gossamer.record import Run
+from gossamer.results.comparison import Parting
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.messages import Metrics, Peers
 from gossamer.spec.wire import Header

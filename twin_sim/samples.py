@@ -8,10 +8,10 @@ import numpy as np
 
 from gossamer.job import Job
 from gossamer.spec import local
-from gossamer.spec._tasks import Array
 from gossamer.spec.constants import FeatureType
 from gossamer.spec.nn import F32, I64
 from gossamer.spec.settings import Settings
+from gossamer.spec.tasks import Array
 
 
 @dataclass(frozen=True)

@@ -12,9 +12,9 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.files import whole_file
-from gossamer._util.formats import check_format
 from gossamer.errors import RunError
+from gossamer.util.files import whole_file
+from gossamer.util.formats import check_format
 
 _FORMAT: Final = 2  # 1 kept both checkpoint slots of the native engine's nodes, whole
 _NUMBER: Final = "format"  # of the array that has it

@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 from gossamer import native
 from gossamer.job import Job
 from gossamer.spec.nn import F32
-from gossamer.twin_sim._batteries import with_batteries
+from gossamer.twin_sim.batteries import with_batteries
 from gossamer.twin_sim.lockstep import LockstepPlace
 from gossamer.twin_sim.native import NativePlace
 

@@ -103,7 +103,7 @@ jobs:
           /tmp/uv/bin/uv venv /tmp/venv
           /tmp/uv/bin/uv pip install --python /tmp/venv --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - name: Find ESP-IDF and its emulator, without which the tests would skip
-        run: /tmp/venv/bin/python -c 'from gossamer.fleet._hardware.emulated.project import find_chip_tools; find_chip_tools()'
+        run: /tmp/venv/bin/python -c 'from gossamer.fleet.hardware.emulated.project import find_chip_tools; find_chip_tools()'
       - name: Link every starter, a test build, fleets at a broker and an experiment's node
         run: /tmp/venv/bin/python -m pytest tests/fleet/esp_idf/test_idf_builds.py
       - name: Boot a starter in Espressif's QEMU

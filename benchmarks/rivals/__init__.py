@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from gossamer._util.cache import cache_folder
+from gossamer.util.cache import cache_folder
 
 P2PFL = "p2pfl[dp]==0.4.4 pyarrow<21 huggingface-hub<1"  # it does not start without the extra, nor with newer ones
 PACKAGES: Mapping[str, str] = {  # by the row's name: a simulator and, where it wants to be told, its size

@@ -12,7 +12,8 @@ from numpy.typing import NDArray
 
 from gossamer import twin_sim
 from gossamer.job import Job
-from gossamer.spec import _slices, rng
+from gossamer.spec import rng
+from gossamer.spec import slices as slicing
 from gossamer.spec.constants import Optimizer, Padding, Stream
 from gossamer.spec.local import batch_positions, split
 from gossamer.spec.nn import F32, I64, Layer
@@ -143,7 +144,7 @@ def _exchange(
     # Node i is neighbour number places[i, k] of its own neighbour number k.
     places = (peers[peers] == ids[:, None, None]).argmax(axis=2)
     if merge in ("8-bits", "lossy"):
-        slices = _slices.cut_model(settings)
+        slices = slicing.cut_model(settings)
         # A node numbers its frames from 1, and sends a whole model to each neighbour in turn.
         frames = 1 + np.arange(settings.rounds * degree * len(slices)).reshape(settings.rounds, degree, -1)
         lost = [job.plan.lost(peers[..., None], ids[:, None, None], r, seq[places]) for r, seq in enumerate(frames)]

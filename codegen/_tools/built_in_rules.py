@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import sys
 
-from gossamer.codegen._tools._generated import keep
+from gossamer.codegen._tools.generated import keep
 from gossamer.native import FIRMWARE
 from gossamer.rules import load, policies
-from gossamer.rules._c.built_in import gist_file, policies_file, schedule_file
+from gossamer.rules.c.built_in import gist_file, policies_file, schedule_file
 from gossamer.rules.gist import Gist
 from gossamer.rules.many_policies import read_policy
 from gossamer.rules.schedules.adaloss import AdaLoss

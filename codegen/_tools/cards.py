@@ -21,8 +21,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import shape_text
 from gossamer.codegen.program import Program, Settings
 from gossamer.errors import GossamerError

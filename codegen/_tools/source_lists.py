@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from gossamer._bundling import NODE, RUNTIME
-from gossamer.codegen._tools._generated import keep
+from gossamer.bundling import NODE, RUNTIME
+from gossamer.codegen._tools.generated import keep
 from gossamer.native import FIRMWARE
 
 

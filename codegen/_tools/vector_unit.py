@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from gossamer.codegen._tools._generated import keep
+from gossamer.codegen._tools.generated import keep
 from gossamer.native import FIRMWARE
 
 MACROS: Final = FIRMWARE / "toolchain" / "vector_unit.inc"

@@ -17,16 +17,16 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.installing import pip_install
-from gossamer._util.packed import check_unpacked, unpacked_bytes
-from gossamer.codegen._inspection.check import Outcome
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram
 from gossamer.codegen.forests.read import Source, read_file, unwrapped
 from gossamer.codegen.forests.scaling import transformed
 from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.forests.trees import ForestError
+from gossamer.codegen.inspection.check import Outcome
 from gossamer.native import FIRMWARE, shared_library
+from gossamer.util.installing import pip_install
+from gossamer.util.packed import check_unpacked, unpacked_bytes
 
 Array = NDArray[Any]
 _SEED: Final = 20_240

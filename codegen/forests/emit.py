@@ -7,7 +7,6 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer._util.formats import GENERATED_BANNER
 from gossamer.codegen.emit import comment, decimal
 from gossamer.codegen.forests.adding import write_adding
 from gossamer.codegen.forests.c_text import CTYPES, on_chip, small, string
@@ -19,6 +18,7 @@ from gossamer.codegen.forests.walks import write_rare_walks, write_walks
 from gossamer.codegen.forests.xtensa.many import write_many
 from gossamer.codegen.forests.xtensa.two import write_two
 from gossamer.codegen.program import Target
+from gossamer.util.formats import GENERATED_BANNER
 
 
 def emit_forest(program: ForestProgram) -> dict[str, str]:

@@ -18,13 +18,13 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from gossamer.codegen._linking import with_link_check
-from gossamer.codegen._output import write_generated
 from gossamer.codegen.export import check_name
 from gossamer.codegen.forests.emit import emit_forest
 from gossamer.codegen.forests.program import ForestProgram, ForestSettings, compile_forest
 from gossamer.codegen.forests.read import Source, open_source, read_forest
 from gossamer.codegen.forests.trees import ForestError
+from gossamer.codegen.linking import with_link_check
+from gossamer.codegen.output import write_generated
 
 
 def export_forest(model: Any, folder: Path | str, settings: ForestSettings | None = None) -> ForestProgram:

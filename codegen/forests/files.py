@@ -6,10 +6,10 @@ import re
 from pathlib import Path
 from typing import Final
 
-from gossamer._util.decoding import UTF8, UTF16, find_encoding, read_piece
-from gossamer.codegen._formats import _c_array, _keras
-from gossamer.codegen._formats.model_file import find_reader
 from gossamer.codegen.forests.trees import ForestError
+from gossamer.codegen.formats import c_array, keras
+from gossamer.codegen.formats.model_file import find_reader
+from gossamer.util.decoding import UTF8, UTF16, find_encoding, read_piece
 
 PICKLES: Final = (".joblib", ".pkl", ".pickle")
 _COMPRESSED: Final = (".z", ".gz", ".bz2", ".xz", ".lzma", ".lz4")  # joblib compresses by these endings
@@ -39,7 +39,7 @@ def holds_trees(path: Path) -> bool:
 def _is_network(path: Path, head: bytes) -> bool:
     """Tell whether a file is a network. For Keras and C, a suffix is not enough: trees are saved as .h5 too."""
     reader = find_reader(path, head)
-    if reader in (_c_array.READER, _keras.READER):
+    if reader in (c_array.READER, keras.READER):
         return reader.recognizes is not None and reader.recognizes(head)
     return reader is not None
 

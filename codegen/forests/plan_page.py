@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from html import escape
 from itertools import pairwise
 
-from gossamer.codegen._inspection.plan_page import STYLE, table
 from gossamer.codegen.forests.layout import LINE_BYTES
 from gossamer.codegen.forests.program import ForestProgram
 from gossamer.codegen.forests.trees import Tree
+from gossamer.codegen.inspection.plan_page import STYLE, table
 from gossamer.report import document
 
 

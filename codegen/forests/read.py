@@ -8,14 +8,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._util.installing import pip_install
-from gossamer.codegen._formats.model_file import plain_bytes
 from gossamer.codegen.forests.files import is_pickle, library_of, without_mark
 from gossamer.codegen.forests.from_lightgbm import read_lightgbm
 from gossamer.codegen.forests.from_sklearn import read_estimator
 from gossamer.codegen.forests.from_xgboost import check_missing, read_xgboost
 from gossamer.codegen.forests.scaling import SCALERS, can_unscale, transformed, unscaled
 from gossamer.codegen.forests.trees import Forest, ForestError, Link, check_tree, renumbered
+from gossamer.codegen.formats.model_file import plain_bytes
+from gossamer.util.installing import pip_install
 
 _FEATURES_MOST: Final = 1 << 22
 

@@ -5,7 +5,7 @@ Everything that is known before the device runs is worked out here: multipliers,
 Each module of this package serves one family of operators and registers its functions with `lowers`.
 """
 
-from gossamer.codegen.lower._calls import (
+from gossamer.codegen.lower.calls import (
     Alias,
     Call,
     Function,

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from gossamer.codegen.ir import DenseOptions, Operator, OperatorError, shape_text
-from gossamer.codegen.lower import _convolution, _transpose_conv
-from gossamer.codegen.lower._calls import Call, Lowered, Struct, lowers
-from gossamer.codegen.lower._quantized import DAMAGED, int8, is_wide
-from gossamer.codegen.lower._weights import check_elements, factors, matrix_fields, read_weights
-from gossamer.codegen.lower._wide import layer16
+from gossamer.codegen.lower import convolution, transpose_conv
+from gossamer.codegen.lower.calls import Call, Lowered, Struct, lowers
+from gossamer.codegen.lower.quantized import DAMAGED, int8, is_wide
+from gossamer.codegen.lower.weights import check_elements, factors, matrix_fields, read_weights
+from gossamer.codegen.lower.wide import layer16
 
-__all__ = ["_convolution", "_transpose_conv"]  # imported to register what they lower
+__all__ = ["convolution", "transpose_conv"]  # imported to register what they lower
 
 
 @lowers("FULLY_CONNECTED")

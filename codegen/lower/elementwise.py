@@ -9,10 +9,10 @@ from math import prod
 import numpy as np
 
 from gossamer.codegen.ir import DType, FusedOptions, Operator, OperatorError, SoftmaxOptions, Tensor
-from gossamer.codegen.lower import _q31
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers
-from gossamer.codegen.lower._fixedpoint import quantize_multiplier, rescale, split_multiplier
-from gossamer.codegen.lower._quantized import (
+from gossamer.codegen.lower import q31
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, Table, lowers
+from gossamer.codegen.lower.fixedpoint import quantize_multiplier, rescale, split_multiplier
+from gossamer.codegen.lower.quantized import (
     DIFFERENCE_BITS,
     EXTREME,
     as_member,
@@ -25,8 +25,8 @@ from gossamer.codegen.lower._quantized import (
     quantized,
     same_shape,
 )
-from gossamer.codegen.lower._wide import softmax16
 from gossamer.codegen.lower.tables import requantize, table_call
+from gossamer.codegen.lower.wide import softmax16
 
 Pair = Callable[[int, int], int]
 
@@ -284,7 +284,7 @@ def _exps(operator: Operator, step: float) -> np.ndarray[tuple[int], np.dtype[np
     multiplier, shift = _exponent_factor(operator, step)
     radius = ((1 << _SOFTMAX_BITS) - 1 << 31 - _SOFTMAX_BITS) >> shift
     levels = min(radius, 255) + 1
-    return np.array([_q31.exp(rescale(-i, multiplier, shift), _SOFTMAX_BITS) for i in range(levels)], np.int32)
+    return np.array([q31.exp(rescale(-i, multiplier, shift), _SOFTMAX_BITS) for i in range(levels)], np.int32)
 
 
 @lowers("QUANTIZE")

@@ -14,16 +14,16 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._passes._evaluate import REAL_FUNCTIONS, evaluate
-from gossamer.codegen._passes._refusals import refuse_all
-from gossamer.codegen._passes._rings import is_shift
 from gossamer.codegen.ir import SCAN, DType, Graph, Operator, OperatorError, Tensor
-from gossamer.codegen.lower._calls import Lowered, lower
-from gossamer.codegen.lower._normalization import find_normalization
-from gossamer.codegen.lower._quantized import int8, same_shape
-from gossamer.codegen.lower._scans import lower_scan
+from gossamer.codegen.lower.calls import Lowered, lower
 from gossamer.codegen.lower.movement import shift_call
+from gossamer.codegen.lower.normalization import find_normalization
+from gossamer.codegen.lower.quantized import int8, same_shape
+from gossamer.codegen.lower.scans import lower_scan
 from gossamer.codegen.lower.tables import table_call
+from gossamer.codegen.passes.evaluate import REAL_FUNCTIONS, evaluate
+from gossamer.codegen.passes.refusals import refuse_all
+from gossamer.codegen.passes.rings import is_shift
 
 _INSIDE: Final = frozenset({"DEQUANTIZE", *REAL_FUNCTIONS})
 _EVERY: Final[NDArray[Any]] = np.arange(-128, 128).astype(np.int8)

@@ -9,10 +9,6 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._passes._cuts import cuts_of
-from gossamer.codegen._passes._evaluate import fill_of, same_quantization
-from gossamer.codegen._passes._move_rules import batch_dims_of, block_of, pairs
-from gossamer.codegen._passes.fold import JOIN_MOST
 from gossamer.codegen.ir import (
     Activation,
     AxisOptions,
@@ -24,9 +20,13 @@ from gossamer.codegen.ir import (
     ResizeOptions,
     Tensor,
 )
-from gossamer.codegen.lower._calls import Alias, Call, Field, Lowered, Struct, Table, lowers
-from gossamer.codegen.lower._copies import Loop, copy_call, moved, steps_of
-from gossamer.codegen.lower._quantized import as_member, axes_of
+from gossamer.codegen.lower.calls import Alias, Call, Field, Lowered, Struct, Table, lowers
+from gossamer.codegen.lower.copies import Loop, copy_call, moved, steps_of
+from gossamer.codegen.lower.quantized import as_member, axes_of
+from gossamer.codegen.passes.cuts import cuts_of
+from gossamer.codegen.passes.evaluate import fill_of, same_quantization
+from gossamer.codegen.passes.fold import JOIN_MOST
+from gossamer.codegen.passes.move_rules import batch_dims_of, block_of, pairs
 
 _POSITION_BITS: Final = 10  # of gs_q8_resize_t, after the binary point
 _SIDE_MOST: Final = 1 << 20  # of an image that is resized: positions fit 32 bits
@@ -41,7 +41,7 @@ def _reshape(operator: Operator) -> Lowered:
 
 @lowers("SPLIT", "SPLIT_V", "UNPACK")
 def _only_part(operator: Operator) -> Lowered:
-    """Give the one part its name; `codegen._passes.fold` makes slices where there are several."""
+    """Give the one part its name; `codegen.passes.fold` makes slices where there are several."""
     assert len(operator.outputs) == 1, operator.kind
     return Alias(operator, moved(operator, 1 if operator.kind == "SPLIT" else 0), operator.output)
 
@@ -155,7 +155,7 @@ def _join(operator: Operator) -> Lowered:
     if options.activation is not Activation.NONE:
         raise OperatorError(operator, "a fused activation is not supported", "make the activation a layer of its own")
     count = len(operator.inputs)
-    assert 1 <= count <= JOIN_MOST, count  # `codegen._passes.fold` sees to it
+    assert 1 <= count <= JOIN_MOST, count  # `codegen.passes.fold` sees to it
     sources = [moved(operator, position) for position in range(count)]
     if count == 1:
         return Alias(operator, sources[0], operator.output)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from gossamer.codegen.ir import Activation, DType, FusedOptions, Operator, OperatorError
-from gossamer.codegen.lower import _indexing, _logic
-from gossamer.codegen.lower._calls import Alias, Call, Field, Lowered, Struct, lowers_plain
-from gossamer.codegen.lower._quantized import DAMAGED
+from gossamer.codegen.lower import indexing, logic
+from gossamer.codegen.lower.calls import Alias, Call, Field, Lowered, Struct, lowers_plain
 from gossamer.codegen.lower.elementwise import nest_fields, whole_inputs
+from gossamer.codegen.lower.quantized import DAMAGED
 
-__all__ = ["_indexing", "_logic"]  # imported to register what they lower
+__all__ = ["indexing", "logic"]  # imported to register what they lower
 
 _CAST: Final = (DType.INT8, DType.INT16, DType.INT32, DType.UINT32, DType.FLOAT32)  # gs_q8_type_t
 

@@ -6,9 +6,9 @@ import itertools
 from math import prod
 
 from gossamer.codegen.ir import DType, Operator, OperatorError, PoolOptions, ReduceOptions, shape_text
-from gossamer.codegen.lower._calls import Alias, Call, Field, Lowered, Struct, lowers
-from gossamer.codegen.lower._fixedpoint import rescale
-from gossamer.codegen.lower._quantized import (
+from gossamer.codegen.lower.calls import Alias, Call, Field, Lowered, Struct, lowers
+from gossamer.codegen.lower.fixedpoint import rescale
+from gossamer.codegen.lower.quantized import (
     DAMAGED,
     axes_of,
     clamp,
@@ -19,8 +19,8 @@ from gossamer.codegen.lower._quantized import (
     same_quantization,
     same_shape,
 )
-from gossamer.codegen.lower._windows import windows_of
 from gossamer.codegen.lower.tables import table_call
+from gossamer.codegen.lower.windows import windows_of
 
 _SIDE_MAX = (1 << 15) - 1  # rows and columns
 _TERMS_MAX = 1 << 23  # of a sum that fits 32 bits whatever its terms are

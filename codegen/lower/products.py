@@ -8,9 +8,9 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen.ir import Activation, FusedOptions, MatmulOptions, Operator, OperatorError, Tensor
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers, lowers_reals
-from gossamer.codegen.lower._quantized import centred, factor, int8, is_wide
-from gossamer.codegen.lower._reals import ends, real
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, Table, lowers, lowers_reals
+from gossamer.codegen.lower.quantized import centred, factor, int8, is_wide
+from gossamer.codegen.lower.reals import ends, real
 
 _PRODUCT_MOST: Final = 255 * 255  # of two int8 less their zero points
 _TERMS_MOST: Final = 1 << 15  # of such products in an int32

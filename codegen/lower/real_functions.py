@@ -15,14 +15,14 @@ from gossamer.codegen.ir import (
     ResizeOptions,
     SoftmaxOptions,
 )
-from gossamer.codegen.lower import _detection, _running_sums
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, lowers_reals
-from gossamer.codegen.lower._quantized import same_shape
-from gossamer.codegen.lower._reals import clamp_fields, ends, real
+from gossamer.codegen.lower import detection, running_sums
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, lowers_reals
 from gossamer.codegen.lower.elementwise import nest_fields, whole_inputs
 from gossamer.codegen.lower.pooling import arg_call, axes_fields, reduced_axes
+from gossamer.codegen.lower.quantized import same_shape
+from gossamer.codegen.lower.reals import clamp_fields, ends, real
 
-__all__ = ["_detection", "_running_sums"]  # imported to register what they lower
+__all__ = ["detection", "running_sums"]  # imported to register what they lower
 
 _MAPS: Final = """
 ABS CEIL COS ELU EXP FLOOR HARD_SWISH LEAKY_RELU LOG LOGISTIC NEG RELU RELU6 ROUND RSQRT SIN SQRT SQUARE TANH

@@ -17,12 +17,12 @@ from gossamer.codegen.ir import (
     SvdfOptions,
     Tensor,
 )
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers_reals
-from gossamer.codegen.lower._quantized import same_shape
-from gossamer.codegen.lower._reals import MOST, bias_table, clamp_fields, constant, ends, real, side_by_side
-from gossamer.codegen.lower._weights import check_elements
-from gossamer.codegen.lower._windows import check_windows, lead_bytes, member_fields, place_windows
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, Table, lowers_reals
+from gossamer.codegen.lower.quantized import same_shape
+from gossamer.codegen.lower.reals import MOST, bias_table, clamp_fields, constant, ends, real, side_by_side
 from gossamer.codegen.lower.recurrent import GATES, check_variant, sequence_fields
+from gossamer.codegen.lower.weights import check_elements
+from gossamer.codegen.lower.windows import check_windows, lead_bytes, member_fields, place_windows
 
 
 @lowers_reals("FULLY_CONNECTED")

@@ -8,9 +8,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.ir import Activation, DType, LstmOptions, Operator, OperatorError, SvdfOptions, Tensor
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers
-from gossamer.codegen.lower._quantized import DAMAGED, factor, int8, quantized, same_shape
-from gossamer.codegen.lower._wide import sigmoid_table
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, Table, lowers
+from gossamer.codegen.lower.quantized import DAMAGED, factor, int8, quantized, same_shape
+from gossamer.codegen.lower.wide import sigmoid_table
 
 _INT32_MAX = (1 << 31) - 1
 

@@ -8,11 +8,11 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.codegen._passes._shape_rules import integers, require
-from gossamer.codegen._passes._signal_rules import FFT_LENGTHS, has_fft
 from gossamer.codegen.ir import Array, DType, Operator, OperatorError, SignalOptions
-from gossamer.codegen.lower._calls import Call, Field, Lowered, Struct, Table, lowers_plain
-from gossamer.codegen.lower._signal import chosen_type, state, typed
+from gossamer.codegen.lower.calls import Call, Field, Lowered, Struct, Table, lowers_plain
+from gossamer.codegen.lower.signal import chosen_type, state, typed
+from gossamer.codegen.passes.shape_rules import integers, require
+from gossamer.codegen.passes.signal_rules import FFT_LENGTHS, has_fft
 
 _GAINS: Final = 125  # of gs_signal_pcan_t
 _WEIGHTS_MOST: Final = 1 << 20  # of a filter bank

@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import prod
 
 from gossamer.codegen.ir import DType, Operator, SignalOptions, Tensor
-from gossamer.codegen.lower._calls import Alias, Call, Lowered, Struct, lowers_plain
-from gossamer.codegen.lower._signal import chosen_type, state, typed
+from gossamer.codegen.lower.calls import Alias, Call, Lowered, Struct, lowers_plain
+from gossamer.codegen.lower.signal import chosen_type, state, typed
 
 
 @lowers_plain("SignalFramer")

@@ -11,10 +11,10 @@ from collections.abc import Callable
 import numpy as np
 
 from gossamer.codegen.ir import DType, LeakyOptions, Operator, OperatorError, Tensor
-from gossamer.codegen.lower import _q31
-from gossamer.codegen.lower._calls import Alias, Call, Field, Lowered, Struct, as_int8, lowers
-from gossamer.codegen.lower._fixedpoint import quantize_multiplier, rescale, round_shift, split_multiplier
-from gossamer.codegen.lower._quantized import (
+from gossamer.codegen.lower import q31
+from gossamer.codegen.lower.calls import Alias, Call, Field, Lowered, Struct, as_int8, lowers
+from gossamer.codegen.lower.fixedpoint import quantize_multiplier, rescale, round_shift, split_multiplier
+from gossamer.codegen.lower.quantized import (
     DIFFERENCE_BITS,
     EXTREME,
     centred,
@@ -24,7 +24,7 @@ from gossamer.codegen.lower._quantized import (
     quantized,
     same_shape,
 )
-from gossamer.codegen.lower._wide import curve16, rectify16
+from gossamer.codegen.lower.wide import curve16, rectify16
 
 _SLOPE_MAX = 1e6
 _ROOT_BITS = 20  # behind the binary point of an inverse root
@@ -119,7 +119,7 @@ def _logistic(operator: Operator) -> Lowered:
         raise OperatorError(
             operator, f"the output's zero point is {output.zero_point}, not -128", "convert the model again"
         )
-    return _saturating(operator, source, lambda x: round_shift(_q31.logistic(x), 23) - 128)
+    return _saturating(operator, source, lambda x: round_shift(q31.logistic(x), 23) - 128)
 
 
 @lowers("TANH")
@@ -127,7 +127,7 @@ def _tanh(operator: Operator) -> Lowered:
     if is_wide(operator):
         return curve16(operator)
     source, _ = _ends(operator)
-    return _saturating(operator, source, lambda x: round_shift(_q31.tanh(x), 24))
+    return _saturating(operator, source, lambda x: round_shift(q31.tanh(x), 24))
 
 
 def _saturating(operator: Operator, source: Tensor, function: Callable[[int], int]) -> Lowered:
@@ -205,7 +205,7 @@ def _rsqrt(operator: Operator) -> Lowered:
     def function(x: int) -> int:
         if x <= source.zero_point:  # below 0 tflite-micro ends with an error
             return 127
-        inverse, places = _q31.inverse_root(x - source.zero_point)
+        inverse, places = q31.inverse_root(x - source.zero_point)
         return rescale(rescale(1, inverse, places + _ROOT_BITS), multiplier, shift - _ROOT_BITS) + output.zero_point
 
     return table_call(operator, source, function)

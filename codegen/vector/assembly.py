@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final
 
-from gossamer.codegen.lower._calls import Function
-from gossamer.codegen.vector._schedule import scheduled
+from gossamer.codegen.lower.calls import Function
+from gossamer.codegen.vector.schedule import scheduled
 
 # Routines keep what they need between loops in a frame: 12 words from the stack pointer on.
 HEADER: Final = """\

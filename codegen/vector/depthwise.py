@@ -9,8 +9,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.lower._requantize import Channels, fit
-from gossamer.codegen.vector import _products, lanes
+from gossamer.codegen.lower.requantize import Channels, fit
+from gossamer.codegen.vector import lanes, products
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES
 from gossamer.codegen.vector.pixels import Access, Steps, every_pixel
@@ -31,11 +31,11 @@ def part(
     return found.routine, found.table, found.common
 
 
-def group(steps: Steps, channels: Channels, rows: NDArray[Any]) -> _products.Group:
+def group(steps: Steps, channels: Channels, rows: NDArray[Any]) -> products.Group:
     """Write the group of up to 16 channels, or of 8 channels of two pixels. Raises NoKernelError."""
     if steps.half:
         channels, rows = channels.part(np.tile(np.arange(8), 2)), np.tile(rows, (2, 1))
-    return _products.group(steps, [_products.WHOLE] * rows.shape[1], channels, rows)
+    return products.group(steps, [products.WHOLE] * rows.shape[1], channels, rows)
 
 
 def _held(taps: int, words: int) -> int:

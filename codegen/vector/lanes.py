@@ -5,7 +5,7 @@ A lane starts as a channel's bias, moved so that output 0 lies near 0; with the 
 
     output = clamp(((Z * factor >> 15) + offset) >> shift)
 
-for every sum that can occur: both sides of each step of tflite-micro's output are looked at (lower._requantize).
+for every sum that can occur: both sides of each step of tflite-micro's output are looked at (lower.requantize).
 
 Where 16 bits are too few, Z is read as the sum of two words, which takes half as long again. Of what Z leaves over 512
 each word holds up to 255, so that 510 and 511 are read alike: no output may step between them.
@@ -19,7 +19,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.lower._requantize import Channels, Ints, steps
+from gossamer.codegen.lower.requantize import Channels, Ints, steps
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES
 

@@ -14,11 +14,11 @@ from numpy.typing import NDArray
 
 from gossamer.codegen.ir import DenseOptions, Operator
 from gossamer.codegen.lower import Table
-from gossamer.codegen.lower._convolution import read_convolution
-from gossamer.codegen.lower._requantize import Channels
-from gossamer.codegen.lower._weights import Weights, read_weights
-from gossamer.codegen.lower._windows import lead_bytes
-from gossamer.codegen.vector import _costs, depthwise, multiply, packed, sixteen
+from gossamer.codegen.lower.convolution import read_convolution
+from gossamer.codegen.lower.requantize import Channels
+from gossamer.codegen.lower.weights import Weights, read_weights
+from gossamer.codegen.lower.windows import lead_bytes
+from gossamer.codegen.vector import costs, depthwise, multiply, packed, sixteen
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES, column
 from gossamer.codegen.vector.pixels import Steps
@@ -104,8 +104,8 @@ def lower(window: Window, ends: Ends) -> Sized:
     for each in windows:
         unit = _unit(len(each.rows), ends.output_aligned)
         for place in _places(each, ends.source_aligned):
-            cycles = _costs.pixel(each, place, unit) / each.abreast
-            if each is w or _costs.weight_bytes(each, place, unit) <= _ABREAST_BYTES:
+            cycles = costs.pixel(each, place, unit) / each.abreast
+            if each is w or costs.weight_bytes(each, place, unit) <= _ABREAST_BYTES:
                 choices.append((cycles if each is w else cycles / _WORTH, each, place, unit))
     refusals = []
     for _, each, place, unit in sorted(choices, key=lambda choice: choice[0]):
@@ -162,11 +162,11 @@ def _multiplied(w: Window, place: Place, unit: int, out_step: int) -> Layer:
 
     parts: list[_Part] = []
     left: list[int] = []
-    for which in _costs.lane_groups(w, place):
+    for which in costs.lane_groups(w, place):
         mine = replace(steps, anywhere=place.anywhere, lanes=len(which), unit=math.gcd(unit, which.start))
-        limit = _costs.by_output(w, place) * len(which)
+        limit = costs.by_output(w, place) * len(which)
         try:
-            found = _in_lanes(w, place, mine, channels, which) if _costs.in_lanes(w, place, mine) < limit else None
+            found = _in_lanes(w, place, mine, channels, which) if costs.in_lanes(w, place, mine) < limit else None
         except NoKernelError:
             if place.anywhere:
                 raise
@@ -317,4 +317,4 @@ def _places(w: Window, is_aligned: bool) -> Iterator[Place]:
 def place_of(w: Window, is_aligned: bool) -> Place:
     """Choose how windows are read, of the ways that serve every routine."""
     places = [place for place in _places(w, is_aligned) if not place.anywhere]
-    return min(places, key=lambda place: _costs.pixel(w, place, _unit(len(w.rows), True)))
+    return min(places, key=lambda place: costs.pixel(w, place, _unit(len(w.rows), True)))

@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from gossamer.codegen.lower._requantize import Ints
+from gossamer.codegen.lower.requantize import Ints
 
 _SHIFT_MOST: Final = 14
 _WORD: Final = 32767

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 
-from gossamer.codegen.vector._schedule import FUSED_STEPS
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import LANES
 from gossamer.codegen.vector.requantize import Method
+from gossamer.codegen.vector.schedule import FUSED_STEPS
 
 _HELD = 6  # vectors that stay in q0 to q5; q6 and q7 are what streams
 _PLAIN_STEPS = range(-2048, 2048, 16)  # that fit a load without arithmetic

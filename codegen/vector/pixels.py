@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from gossamer.codegen.vector._schedule import FUSED_STEPS
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import LANES
+from gossamer.codegen.vector.schedule import FUSED_STEPS
 
 _STEPS: Final = range(-2048, 2048, 16)  # that fit a load of 16 bytes
 _HALF_STEPS: Final = range(-1024, 1024, 8)  # that fit a load of 8 bytes

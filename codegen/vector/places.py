@@ -11,11 +11,11 @@ from numpy.typing import NDArray
 
 from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.codegen.lower import Call, Struct, Table
-from gossamer.codegen.lower._calls import Field
+from gossamer.codegen.lower.calls import Field
 from gossamer.codegen.vector import packed
-from gossamer.codegen.vector._scalars import inlined
 from gossamer.codegen.vector.assembly import Routine, copy, copy_rows, fill, narrow
 from gossamer.codegen.vector.columns import LANES, Column
+from gossamer.codegen.vector.scalars import inlined
 
 _SLACK: Final = 2 * LANES  # what routines read behind a band
 _CACHED_BYTES: Final = 16 << 10  # half of the smallest data cache

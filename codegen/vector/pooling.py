@@ -9,8 +9,8 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen.lower import Call, Struct, Table
-from gossamer.codegen.lower._fixedpoint import split_multiplier
-from gossamer.codegen.lower._requantize import Channels, Ints
+from gossamer.codegen.lower.fixedpoint import split_multiplier
+from gossamer.codegen.lower.requantize import Channels, Ints
 from gossamer.codegen.vector import depthwise, lanes, pool
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.columns import LANES, column

@@ -9,10 +9,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.codegen.ir import Activation, Tensor
-from gossamer.codegen.lower._fixedpoint import split_multiplier
-from gossamer.codegen.lower._quantized import clamp
-from gossamer.codegen.lower._requantize import Channels, can_fit, fit_each, sum_bounds
-from gossamer.codegen.lower._weights import Weights, factors
+from gossamer.codegen.lower.fixedpoint import split_multiplier
+from gossamer.codegen.lower.quantized import clamp
+from gossamer.codegen.lower.requantize import Channels, can_fit, fit_each, sum_bounds
+from gossamer.codegen.lower.weights import Weights, factors
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 
 

@@ -11,20 +11,20 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen.lower._requantize import Channels
-from gossamer.codegen.vector import _products
+from gossamer.codegen.lower.requantize import Channels
+from gossamer.codegen.vector import products
 from gossamer.codegen.vector.assembly import Routine
 from gossamer.codegen.vector.columns import Column
 from gossamer.codegen.vector.pixels import Steps
 
 
-def group(steps: Steps, column: Column, channels: Channels, rows: NDArray[Any]) -> _products.Group:
+def group(steps: Steps, column: Column, channels: Channels, rows: NDArray[Any]) -> products.Group:
     """Write the group of up to 16 outputs with weights [outputs, terms].
 
     `steps.offsets` are where the column's vectors are. Raises NoKernelError.
     """
     terms = [tuple(np.flatnonzero(vector >= 0).tolist()) for vector in column.terms]
-    return _products.group(steps, terms, channels, rows[:, column.terms[column.terms >= 0]])
+    return products.group(steps, terms, channels, rows[:, column.terms[column.terms >= 0]])
 
 
 def part(

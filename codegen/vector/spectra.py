@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.codegen.lower import Call, Struct, Table
-from gossamer.codegen.lower._calls import Field
+from gossamer.codegen.lower.calls import Field
 from gossamer.codegen.vector import fourier
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized

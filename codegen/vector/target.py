@@ -1,12 +1,12 @@
 """Choose which layers of a model the vector unit computes.
 
 For a convolution, `_multiplying` tries the special cases first, and then the general kernels of layers.py, which are
-chosen by the estimates in _costs.py. Pools and elementwise operators are chosen in the table `_BY_KERNEL`. To add a
+chosen by the estimates in costs.py. Pools and elementwise operators are chosen in the table `_BY_KERNEL`. To add a
 kernel for a convolution:
 
 1. Write a module with a function that takes the `Window`, writes a `Routine` (assembly.py) and returns a `Layer`
    (places.py). It raises `NoKernelError` with the reason when it does not apply. streaming.py is the smallest example.
-   Describe any new instruction in _effects.py, or it will not be scheduled.
+   Describe any new instruction in effects.py, or it will not be scheduled.
 2. Try it in `_multiplying`, before the general case.
 3. Add its shapes to tests/emu/test_vector_layers.py, which runs layers on the emulated chip and compares every bit.
 """
@@ -19,22 +19,22 @@ from dataclasses import dataclass
 
 from gossamer.codegen.ir import DType, Graph, Operator
 from gossamer.codegen.lower import Alias, Call, Lowered
+from gossamer.codegen.vector import ends as end_layers
 from gossamer.codegen.vector import (
-    _ends,
-    _layers16,
-    _matmul,
-    _moves,
-    _normalization,
-    _prelu,
-    _recurrent,
-    _values16,
     layers,
+    layers16,
+    matmul,
+    moves,
+    normalization,
     packed,
     pooling,
+    prelu,
+    recurrent,
     spectra,
     streaming,
     transposed,
     values,
+    values16,
 )
 from gossamer.codegen.vector.assembly import NoKernelError
 from gossamer.codegen.vector.places import Ends, Sized
@@ -59,27 +59,27 @@ _BY_KERNEL: Mapping[str, Lowering] = {
     "gs_q8_sub": values.lower_sum,
     "gs_q8_mul": values.lower_product,
     "gs_q8_map": values.lower_map,
-    "gs_q8_add16": _values16.lower_sum,
-    "gs_q8_sub16": _values16.lower_sum,
-    "gs_q8_mul16": _values16.lower_product,
-    "gs_q8_rectify16": _values16.lower_rectifier,
-    "gs_q8_sum16": _layers16.lower_mean,
-    "gs_q8_prelu": _prelu.lower_prelu,
-    "gs_q8_matmul": _matmul.lower_matmul,
-    "gs_q8_normalize": _normalization.lower_normalization,
-    "gs_q8_lstm": _recurrent.lower_lstm,
-    "gs_q8_svdf8": _recurrent.lower_svdf,
-    "gs_q8_svdf16": _recurrent.lower_svdf,
+    "gs_q8_add16": values16.lower_sum,
+    "gs_q8_sub16": values16.lower_sum,
+    "gs_q8_mul16": values16.lower_product,
+    "gs_q8_rectify16": values16.lower_rectifier,
+    "gs_q8_sum16": layers16.lower_mean,
+    "gs_q8_prelu": prelu.lower_prelu,
+    "gs_q8_matmul": matmul.lower_matmul,
+    "gs_q8_normalize": normalization.lower_normalization,
+    "gs_q8_lstm": recurrent.lower_lstm,
+    "gs_q8_svdf8": recurrent.lower_svdf,
+    "gs_q8_svdf16": recurrent.lower_svdf,
 }
 # These layers only move or convert values, so they are listed as choices only if they stay portable.
 _UNLISTED: Mapping[str, Lowering] = {
-    "gs_q8_copy": _moves.lower_copy,
-    "gs_q8_join": _moves.lower_join,
-    "gs_q8_shift": _moves.lower_shift,
-    "gs_q8_quantize": _ends.lower_quantize,
-    "gs_q8_requantize": _values16.lower_conversion,
-    "gs_q8_softmax": _ends.lower_softmax,
-    "gs_q8_softmax_to16": _ends.lower_softmax,
+    "gs_q8_copy": moves.lower_copy,
+    "gs_q8_join": moves.lower_join,
+    "gs_q8_shift": moves.lower_shift,
+    "gs_q8_quantize": end_layers.lower_quantize,
+    "gs_q8_requantize": values16.lower_conversion,
+    "gs_q8_softmax": end_layers.lower_softmax,
+    "gs_q8_softmax_to16": end_layers.lower_softmax,
 }
 
 
@@ -133,7 +133,7 @@ def vectorize(graph: Graph, lowered: Sequence[Lowered], *, in_strips: bool = Fal
             except NoKernelError as refused:
                 choices.append(Choice(step.operator, str(refused)))
             else:
-                choices += [Choice(step.operator, "")] * (lower not in (*_UNLISTED.values(), _moves.lower_enlargement))
+                choices += [Choice(step.operator, "")] * (lower not in (*_UNLISTED.values(), moves.lower_enlargement))
     return Vectorized(lowered, sized, choices)
 
 
@@ -142,14 +142,14 @@ def _lowering(call: Call) -> Lowering | None:
     if call.operator.kind in _KINDS:
         return _multiplying
     if call.operator.kind == "RESIZE_NEAREST_NEIGHBOR":  # other operators share its kernel
-        return _moves.lower_enlargement
+        return moves.lower_enlargement
     return _SIGNAL_KINDS.get(call.operator.kind) or _BY_KERNEL.get(call.kernel) or _UNLISTED.get(call.kernel)
 
 
 def _multiplying(call: Call, ends: Ends) -> Sized:
     operator = call.operator
     if call.kernel == "gs_q8_conv16":
-        return _layers16.lower(call, ends)
+        return layers16.lower(call, ends)
     if call.inputs[0].dtype is not DType.INT8:
         raise NoKernelError(f"it takes {call.inputs[0].dtype.value}")
     if operator.input(1).bits not in (8, packed.BITS):

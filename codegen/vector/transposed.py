@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gossamer.codegen.ir import ConvOptions
 from gossamer.codegen.lower import Call
-from gossamer.codegen.lower._weights import read_weights
+from gossamer.codegen.lower.weights import read_weights
 from gossamer.codegen.vector.columns import LANES, column
 from gossamer.codegen.vector.layers import Window, multiplied, place_of
 from gossamer.codegen.vector.places import Ends, Layer, Place, Runs, Sized

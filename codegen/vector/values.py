@@ -12,9 +12,9 @@ import numpy as np
 
 from gossamer.codegen.ir import DType
 from gossamer.codegen.lower import Call, Struct, Table
-from gossamer.codegen.lower._calls import Field
-from gossamer.codegen.lower._fixedpoint import rescale, split_multiplier
-from gossamer.codegen.lower._requantize import Ints
+from gossamer.codegen.lower.calls import Field
+from gossamer.codegen.lower.fixedpoint import rescale, split_multiplier
+from gossamer.codegen.lower.requantize import Ints
 from gossamer.codegen.vector import each, lines
 from gossamer.codegen.vector.assembly import NoKernelError, Routine
 from gossamer.codegen.vector.columns import LANES

@@ -1,5 +1,5 @@
 /* Group normalization from int8 to int8, with the bits of the binary32 operators that it stands for
-   (codegen/lower/_normalization.py), and without their tensors. It is defined here, so that a build which lists the
+   (codegen/lower/normalization.py), and without their tensors. It is defined here, so that a build which lists the
    sources of those operators needs no further one. */
 #ifndef GS_Q8_NORMALIZE_H
 #define GS_Q8_NORMALIZE_H

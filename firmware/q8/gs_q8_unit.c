@@ -9,7 +9,7 @@ typedef struct {
     int32_t shift;
 } factor_t;
 
-/* 1 / sqrt(n), as inverse_root of codegen/lower/_q31.py, which says how. */
+/* 1 / sqrt(n), as inverse_root of codegen/lower/q31.py, which says how. */
 static factor_t inverse_root(int32_t n)
 {
     if (n <= 1) {

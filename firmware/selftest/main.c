@@ -1,6 +1,6 @@
 /* What a chip makes of the arithmetic that nodes stand on: a line a group of vectors, with CRCs of its results.
 
-   The vectors are drawn by index, so that the host has the same (gossamer/_util/selftest.py, which computes what ought to come
+   The vectors are drawn by index, so that the host has the same (gossamer/util/selftest.py, which computes what ought to come
    by gossamer.spec). A group is an assumption of SPEC.md 1, 2, 5 or 9; a chip that breaks it shows a wrong line. */
 #include "gs_board.h"
 #include "gs_bytes.h"

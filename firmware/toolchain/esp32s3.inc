@@ -1,5 +1,5 @@
 # Instructions of the ESP32-S3's LX7 that an assembler for the smaller lx106 does not know, as macros that write their
-# bytes. Included in front of what the compiler made (gossamer/toolchain/_build.py).
+# bytes. Included in front of what the compiler made (gossamer/toolchain/build.py).
 #
 # Source: Xtensa Instruction Set Architecture Reference Manual, formats RRR and RRI8, little-endian.
 

@@ -20,9 +20,9 @@ from typing import Annotated, Any, Final
 import typer
 
 from gossamer import __version__
-from gossamer.cli._options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
-from gossamer.cli.groups._grouped_help import RunCommand
+from gossamer.cli.groups.grouped_help import RunCommand
+from gossamer.cli.options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
 
 _REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
 
@@ -125,10 +125,10 @@ def _app_for(arguments: list[str]) -> typer.Typer:
 
 def main(arguments: list[str] | None = None) -> int:
     """Run the command line and return its exit code; errors are one line each, without a traceback."""
-    from gossamer._system import system
-    from gossamer._util.progress import showing_progress
-    from gossamer.cli._startup import quick_imports
+    from gossamer.cli.startup import quick_imports
     from gossamer.errors import GossamerError, describe_os_error
+    from gossamer.system import system
+    from gossamer.util.progress import showing_progress
 
     if arguments is None:  # The process is ours. Imports and tables create many objects, but hardly any cycles.
         gc.set_threshold(500_000 if sys.argv[1:3] == ["fleet", "try"] else 10_000)
@@ -150,7 +150,7 @@ def main(arguments: list[str] | None = None) -> int:
         context = getattr(error, "ctx", None)
         text = error.format_message().rstrip(".")
         if any(argument.startswith("--junit") for argument in given):
-            from gossamer.cli._verdicts import report_refusal
+            from gossamer.cli.verdicts import report_refusal
 
             report_refusal(given, context.command_path if context else "gossamer", text)
         see = " See" if text.endswith(("?", "?)")) else "; see"

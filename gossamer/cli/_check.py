@@ -8,16 +8,16 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer.cli._printing import print_table, warn
+from gossamer.cli.printing import print_table, warn
 from gossamer.experiment import Experiment, Profile, ranges
-from gossamer.experiment._placement import MAPPED_FLASH_BYTES, Placement
-from gossamer.experiment._rules_memory import RulesMemory, rules_memory, temporaries_hint
-from gossamer.experiment._rules_plan import array_limits
+from gossamer.experiment.placement import MAPPED_FLASH_BYTES, Placement
+from gossamer.experiment.rules_memory import RulesMemory, rules_memory, temporaries_hint
+from gossamer.experiment.rules_plan import array_limits
 from gossamer.job import Job
 from gossamer.runs import jobs
-from gossamer.runs._memory import engine_at
-from gossamer.runs._profiles import check_profiles, room_notes
+from gossamer.runs.memory import engine_at
 from gossamer.runs.places import check_translated
+from gossamer.runs.profiles import check_profiles, room_notes
 from gossamer.runs.progress import building
 from gossamer.spec.constants import SEGMENT_HEADER_BYTES
 

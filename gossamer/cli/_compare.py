@@ -6,15 +6,15 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._results.comparison import Comparison
-from gossamer._results.logs import merged
-from gossamer._results.recorded import correction_warnings
-from gossamer._system import quoted
 from gossamer.errors import RunError
 from gossamer.record import Run, read_run
 from gossamer.report import check_page, comparison_text, describe, render, write_page
+from gossamer.results.comparison import Comparison
+from gossamer.results.logs import merged
+from gossamer.results.recorded import correction_warnings
 from gossamer.runs import porting
-from gossamer.runs._judging.junit import Case, check_junit, write_junit
+from gossamer.runs.judging.junit import Case, check_junit, write_junit
+from gossamer.system import quoted
 from gossamer.track import Tracker
 
 _NAMED = 4  # runs in the name of a report

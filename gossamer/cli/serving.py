@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import typer
 
-from gossamer._system import WAIT_S
-from gossamer.cli._options import INTERRUPTED_EXIT
+from gossamer.cli.options import INTERRUPTED_EXIT
 from gossamer.runs.watching import Serve
+from gossamer.system import WAIT_S
 
 _STILL_SERVED: Final = "the live page is still served; press Ctrl-C to end"
 

@@ -6,30 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Any, Final
 
-from gossamer.experiment._annotations import BOX_FORMATS
-from gossamer.experiment._boards import check_boards
-from gossamer.experiment._burst import check_burst
-from gossamer.experiment._data import DataSection, check_data
-from gossamer.experiment._energy import check_energy
 from gossamer.experiment._explain import Key
-from gossamer.experiment._faults import effects
-from gossamer.experiment._frames import check_frame_size
-from gossamer.experiment._free_checks import FREE_RULES, Rule
-from gossamer.experiment._graphs import check_listed
-from gossamer.experiment._learning import check_frugal_model, check_learning
-from gossamer.experiment._network import Finding, MisfitError, incomplete, network
-from gossamer.experiment._policies import (
-    GIST_FIFO,
-    ChocoPolicy,
-    FedavgPolicy,
-    GistPolicy,
-    GossipFlPolicy,
-    LocalPolicy,
-    PolicySection,
-    SegmentedGossipPolicy,
-    TopkPolicy,
-)
-from gossamer.experiment._section import Section
 from gossamer.experiment._sections import (
     ChurnSection,
     EmuSection,
@@ -42,7 +19,30 @@ from gossamer.experiment._sections import (
     ScheduleSection,
     TrainSection,
 )
-from gossamer.experiment._topologies import (
+from gossamer.experiment.boards import check_boards
+from gossamer.experiment.box_files import BOX_FORMATS
+from gossamer.experiment.burst import check_burst
+from gossamer.experiment.data import DataSection, check_data
+from gossamer.experiment.energy import check_energy
+from gossamer.experiment.faults import effects
+from gossamer.experiment.frames import check_frame_size
+from gossamer.experiment.free_checks import FREE_RULES, Rule
+from gossamer.experiment.graphs import check_listed
+from gossamer.experiment.learning import check_frugal_model, check_learning
+from gossamer.experiment.model_layers import Finding, MisfitError, incomplete, network
+from gossamer.experiment.policies import (
+    GIST_FIFO,
+    ChocoPolicy,
+    FedavgPolicy,
+    GistPolicy,
+    GossipFlPolicy,
+    LocalPolicy,
+    PolicySection,
+    SegmentedGossipPolicy,
+    TopkPolicy,
+)
+from gossamer.experiment.section import Section
+from gossamer.experiment.topologies import (
     ClusteredTopology,
     FileTopology,
     RegularTopology,
@@ -50,7 +50,7 @@ from gossamer.experiment._topologies import (
     TorusTopology,
     WattsStrogatzTopology,
 )
-from gossamer.rules._scores import ScoreSource, score_named
+from gossamer.rules.scores import ScoreSource, score_named
 from gossamer.spec.nn import Model
 
 _DROPOUT_DRAWS_MAX = 2**32

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from typing import Any, Final
 
-from gossamer._util.settings import name_foreign
+from gossamer.util.settings import name_foreign
 
 Key = tuple[str | int, ...]
 Finding = tuple[Key, str, str | None]

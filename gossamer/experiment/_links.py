@@ -10,10 +10,10 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from gossamer._util.settings import read_text
 from gossamer.errors import Problem
 from gossamer.experiment._explain import UNWEIGHTED, WEIGHTS_IN_RULE
-from gossamer.experiment._topologies import FileTopology
+from gossamer.experiment.topologies import FileTopology
+from gossamer.util.settings import read_text
 
 
 def read_graphs(graph: FileTopology, folder: Path, nodes: int) -> tuple[dict[str, Any], list[Problem]]:

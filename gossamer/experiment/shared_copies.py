@@ -14,9 +14,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from gossamer._system import IS_WINDOWS
-from gossamer._util.cache import in_turn
-from gossamer._util.files import whole_file
+from gossamer.system import IS_WINDOWS
+from gossamer.util.cache import in_turn
+from gossamer.util.files import whole_file
 
 _SHARED_BYTES_LEAST: Final = 128 << 10
 _BLOCK_BYTES: Final = 1 << 20

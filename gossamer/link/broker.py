@@ -13,11 +13,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-from gossamer._util.broker import Address
-from gossamer._util.installing import install_extra
 from gossamer.errors import RunError, need_linux
 from gossamer.link.ports import free_port, listens
 from gossamer.link.processes import die_with
+from gossamer.util.broker import Address
+from gossamer.util.installing import install_extra
 
 _START_TIMEOUT_S: Final = 30.0
 _STOP_TIMEOUT_S: Final = 5.0
@@ -89,7 +89,7 @@ class LocalBroker:
         if mosquitto is not None:
             command = [mosquitto, "-c", str(self._mosquitto_file(port))]
         else:
-            command = [sys.executable, "-m", "gossamer.link._embedded_broker", str(port)]
+            command = [sys.executable, "-m", "gossamer.link.embedded_broker", str(port)]
         with self._log.open("ab") as log:
             return subprocess.Popen(
                 command,

@@ -17,21 +17,19 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._network.shaping import corrupt
-from gossamer._util.outcome import SCORES
-from gossamer._util.text import counted
 from gossamer.errors import NodeLostError
 from gossamer.experiment import TimeSection, metrics_of, ranges
 from gossamer.job import Job
-from gossamer.link._attendance import FOREVER as FOREVER
-from gossamer.link._attendance import Attendance, UnfinishedRound
-from gossamer.link._checkpoints import CheckpointSchedule, History, RunIdentity
-from gossamer.link._exchange import PROGRESS_S, Exchange
-from gossamer.link._in_process import InProcess
-from gossamer.link._message_log import LoggedRound, MessageLog
-from gossamer.link._remote_recovery import RemoteRecovery
+from gossamer.link.attendance import FOREVER as FOREVER
+from gossamer.link.attendance import Attendance, UnfinishedRound
+from gossamer.link.checkpoints import CheckpointSchedule, History, RunIdentity
 from gossamer.link.dialogue import Dialogue, Patience, Say, Transport, say_nothing
+from gossamer.link.exchange import PROGRESS_S, Exchange
+from gossamer.link.in_process import InProcess
+from gossamer.link.message_log import LoggedRound, MessageLog
+from gossamer.link.remote_recovery import RemoteRecovery
 from gossamer.link.server import Server
+from gossamer.network.shaping import corrupt
 from gossamer.place import Row
 from gossamer.spec.constants import (
     COMMIT_SKIP_CHECKPOINT,
@@ -49,6 +47,8 @@ from gossamer.spec.messages import Ack, Hello, Metrics, Peers, Provision
 from gossamer.spec.plan import Absence
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import Header
+from gossamer.util.outcome import SCORES
+from gossamer.util.text import counted
 
 Revive = Callable[[int, NodeLostError, int], bool]
 Crcs = tuple[int, list[int]]  # of a node's weights, and of each tensor

@@ -5,9 +5,9 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 
-from gossamer._network.agenda import Agenda
-from gossamer._network.shaping import LinkModel
 from gossamer.link.dialogue import Carrier
+from gossamer.network.agenda import Agenda
+from gossamer.network.shaping import LinkModel
 
 
 class DelayedCarrier:

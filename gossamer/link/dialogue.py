@@ -13,12 +13,12 @@ from typing import Protocol
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._crashes.explaining import explain
-from gossamer._crashes.reports import parse_line
-from gossamer._network.frames import wire_bytes
+from gossamer.crashes.explaining import explain
+from gossamer.crashes.reports import parse_line
 from gossamer.errors import CoreError, GossamerError, NodeLostError, RunError
-from gossamer.link._in_process import InProcess
+from gossamer.link.in_process import InProcess
 from gossamer.link.session import Sessions
+from gossamer.network.frames import wire_bytes
 from gossamer.spec.constants import (
     COORDINATOR,
     CORE_ERRORS,

@@ -10,31 +10,31 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer._network import WifiQueue
-from gossamer._network.agenda import Agenda
-from gossamer._network.frames import Frames, FrameTable, joined, with_duplicates
-from gossamer._network.medium import Links, Medium
-from gossamer._network.presence import AlwaysThere, Presence
-from gossamer._network.radio import Radio
-from gossamer._network.shaping import LinkModel
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import Experiment
-from gossamer.experiment._setup import sends_over_wifi
+from gossamer.experiment.setup import sends_over_wifi
 from gossamer.job import Job
-from gossamer.link._delivery import Delivery
-from gossamer.link._events import EventClock
-from gossamer.link._states import StateLog
-from gossamer.link._waiting import Waiting
-from gossamer.link._window import SendWindow
 from gossamer.link.coordinator import Coordinator
+from gossamer.link.delivery import Delivery
 from gossamer.link.dialogue import Patience, Say, Transport, say_nothing
+from gossamer.link.events import EventClock
 from gossamer.link.journal import Entry, Journal
+from gossamer.link.states import StateLog
+from gossamer.link.waiting import Waiting
+from gossamer.link.window import SendWindow
+from gossamer.network import WifiQueue
+from gossamer.network.agenda import Agenda
+from gossamer.network.frames import Frames, FrameTable, joined, with_duplicates
+from gossamer.network.medium import Links, Medium
+from gossamer.network.presence import AlwaysThere, Presence
+from gossamer.network.radio import Radio
+from gossamer.network.shaping import LinkModel
 from gossamer.place import STATES, Row
 from gossamer.rules import RulesFaultError
 from gossamer.spec.constants import MessageType
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.messages import Metrics, Peers, Provision
-from gossamer.timing._timeline import Timeline
+from gossamer.timing.timeline import Timeline
 
 _POLLS: Final = 1000  # in the time of patience; at most one a second
 

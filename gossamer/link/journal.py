@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, Literal, NamedTuple
 
-from gossamer._util.formats import check_format
 from gossamer.errors import RunError
+from gossamer.util.formats import check_format
 
 JOURNAL: Final = Path("state/journal.jsonl")  # in a run's folder
 _FORMAT: Final = 2

@@ -15,24 +15,24 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._util.files import write_whole
-from gossamer._util.formats import check_format
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.job import Job
-from gossamer.link._attendance import FOREVER, UnfinishedRound
-from gossamer.link._checkpoints import CheckpointSchedule, RunIdentity
-from gossamer.link._message_log import remove_log
-from gossamer.link._remote_recovery import RemoteRecovery, failed_too_often
-from gossamer.link._virtual import VirtualCoordinator, check_virtual_clock
+from gossamer.link.attendance import FOREVER, UnfinishedRound
+from gossamer.link.checkpoints import CheckpointSchedule, RunIdentity
 from gossamer.link.coordinator import Coordinator, Crcs
 from gossamer.link.dialogue import Carrier, Patience
 from gossamer.link.free import FreeCoordinator, check_real_time
 from gossamer.link.journal import JOURNAL, Journal
 from gossamer.link.lines import Line, Lines, NodeLog
+from gossamer.link.message_log import remove_log
 from gossamer.link.processes import allow_files
+from gossamer.link.remote_recovery import RemoteRecovery, failed_too_often
+from gossamer.link.virtual import VirtualCoordinator, check_virtual_clock
 from gossamer.place import Row, Tell, tell_nobody
 from gossamer.spec.constants import KEY_BYTES, RUN_ID_MAX
 from gossamer.spec.plan import Absence
+from gossamer.util.files import write_whole
+from gossamer.util.formats import check_format
 
 STOP_TIMEOUT_S: Final = 5.0
 REVIVALS_MAX: Final = 5  # of a node in a round

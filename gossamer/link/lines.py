@@ -14,10 +14,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Protocol
 
-from gossamer._crashes.explaining import CrashWatcher
-from gossamer._util.appending import append_bytes
+from gossamer.crashes.explaining import CrashWatcher
 from gossamer.errors import NodeLostError
 from gossamer.spec.wire import CobsStream, cobs_encode
+from gossamer.util.appending import append_bytes
 
 _READ_BYTES: Final = 1 << 16
 _NOISE_BYTES_MAX: Final = 1 << 20  # of what one node says besides frames, in its log
@@ -117,7 +117,7 @@ class NodeLog:
 
     @classmethod
     def of(cls, folder: Path, node: int) -> NodeLog:
-        """Return a node's log in a folder of logs, under the name by which `gossamer._results.logs` finds it."""
+        """Return a node's log in a folder of logs, under the name by which `gossamer.results.logs` finds it."""
         return cls(folder / f"node-{node:05}.log")
 
     def note(self, garbage: bytes, *, is_whole: bool = False) -> None:

@@ -49,20 +49,20 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._util.broker import CA_FILE_VARIABLE as CA_FILE_VARIABLE
-from gossamer._util.broker import PASSWORD_VARIABLE as PASSWORD_VARIABLE
-from gossamer._util.broker import Address
-from gossamer._util.installing import install_extra
 from gossamer.errors import NodeLostError, RunError
-from gossamer.link._mqtt_batch import BATCH_BYTES_MAX
-from gossamer.link._mqtt_client import POLL_S
-from gossamer.link._mqtt_client import Client as Client
-from gossamer.link._mqtt_end import CHANGE, COORDINATOR, GATEWAY, OVERHEAD_BYTES
-from gossamer.link._mqtt_end import End as End
 from gossamer.link.broker import LocalBroker, require_broker
 from gossamer.link.dialogue import Carrier
+from gossamer.link.mqtt_batch import BATCH_BYTES_MAX
+from gossamer.link.mqtt_client import POLL_S
+from gossamer.link.mqtt_client import Client as Client
+from gossamer.link.mqtt_end import CHANGE, COORDINATOR, GATEWAY, OVERHEAD_BYTES
+from gossamer.link.mqtt_end import End as End
 from gossamer.place import Tell, tell_nobody
 from gossamer.spec.constants import DATA_TYPE_MIN
+from gossamer.util.broker import CA_FILE_VARIABLE as CA_FILE_VARIABLE
+from gossamer.util.broker import PASSWORD_VARIABLE as PASSWORD_VARIABLE
+from gossamer.util.broker import Address
+from gossamer.util.installing import install_extra
 
 _RECONNECT_S: Final = 20.0  # for nodes to find a broker that has returned, and to resend what it lost
 _FINISH_S: Final = 5.0  # The time for a gateway to confirm that a run has finished.

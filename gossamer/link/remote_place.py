@@ -8,17 +8,17 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
 
-from gossamer._util.broker import Address
 from gossamer.errors import GossamerError, NodeLostError, RunError
 from gossamer.experiment import Experiment, RouteSection
 from gossamer.job import Job
 from gossamer.link import Carrier, Patience
-from gossamer.link._remote_recovery import RemoteRecovery, failed_too_often
 from gossamer.link.line_place import REVIVALS_MAX
 from gossamer.link.lines import Line, Lines, NodeLog
 from gossamer.link.mqtt import open_carrier
+from gossamer.link.remote_recovery import RemoteRecovery, failed_too_often
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.place import Row, Tell, tell_nobody
+from gossamer.util.broker import Address
 
 DONE_TO_NODES: Final = ("kill", "restart", "pause", "resume")
 

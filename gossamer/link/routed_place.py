@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from gossamer._network.shaping import LinkModel
 from gossamer.experiment import RouteSection
 from gossamer.job import Job
 from gossamer.link.delayed import DelayedCarrier
@@ -13,6 +12,7 @@ from gossamer.link.dialogue import Carrier, Patience
 from gossamer.link.line_place import LinePlace
 from gossamer.link.lines import Lines
 from gossamer.link.mqtt import MqttCarrier, through_broker
+from gossamer.network.shaping import LinkModel
 from gossamer.place import Row, Tell, tell_nobody
 
 

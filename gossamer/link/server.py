@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from gossamer.spec import quant
-from gossamer.spec._slices import cut_model
 from gossamer.spec.constants import SERVER, Coding, MessageType
 from gossamer.spec.errors import FrameError, MalformedError
 from gossamer.spec.merge import server_average
@@ -15,6 +14,7 @@ from gossamer.spec.messages import Segment
 from gossamer.spec.nn import F32
 from gossamer.spec.settings import Settings
 from gossamer.spec.sharing import fragments, frame_overhead
+from gossamer.spec.slices import cut_model
 from gossamer.spec.wire import Frame, Reassembler, fragment_message, pack_frame, parse_frame
 
 

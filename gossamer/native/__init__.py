@@ -14,9 +14,9 @@ from gossamer.native._build import (
     shared_path,
 )
 from gossamer.native._compiler import NATIVE, BuildError, Compiler, available, find_compiler
-from gossamer.native._flags import CHECKED, DIGESTS, FAST, FIRMWARE
-from gossamer.native._inputs import Inputs
-from gossamer.native._rules import generated_file, rules_file, rules_sources, rules_text
+from gossamer.native.flags import CHECKED, DIGESTS, FAST, FIRMWARE
+from gossamer.native.inputs import Inputs
+from gossamer.native.rules import generated_file, rules_file, rules_sources, rules_text
 
 __all__ = [
     "CHECKED",

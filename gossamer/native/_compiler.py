@@ -9,9 +9,9 @@ import subprocess
 from dataclasses import dataclass
 from functools import cache
 
-from gossamer._system import EXE, IS_LINUX, IS_WINDOWS, quoted, system
-from gossamer._util.installing import install_extra
 from gossamer.errors import GossamerError, describe_ending
+from gossamer.system import EXE, IS_LINUX, IS_WINDOWS, quoted, system
+from gossamer.util.installing import install_extra
 
 NATIVE = "@native"  # stands for the compiler's flags that allow every instruction of this machine
 # Which of them, if any, differs by compiler and processor. By themselves, compilers prefer vectors of half the width.

@@ -7,11 +7,6 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer._results.comparison import Comparison, compare
-from gossamer._results.recorded import Recorded
-from gossamer._util.files import write_whole
-from gossamer._util.lazy import lazy_names
-from gossamer._util.outputs import check_outputs, starting_with
 from gossamer.errors import RunError
 from gossamer.report._assets import COLORS, SCRIPT, asset
 from gossamer.report._chart import (
@@ -28,12 +23,12 @@ from gossamer.report._chart import (
     thinning_step,
     ticks,
 )
-from gossamer.report._costs import IDEALIZED, cost_charts, cost_lines
-from gossamer.report._extra import extra_charts
-from gossamer.report._markup import card, for_script, grid, heading, legend, notice
-from gossamer.report._numbers import percent, score_writer, size
 from gossamer.report._page import Growing, body, document, page, warning_card
-from gossamer.report._paper import (
+from gossamer.report.costs import IDEALIZED, cost_charts, cost_lines
+from gossamer.report.extra import extra_charts
+from gossamer.report.markup import card, for_script, grid, heading, legend, notice
+from gossamer.report.numbers import percent, score_writer, size
+from gossamer.report.paper import (
     Axis,
     Curve,
     along,
@@ -43,29 +38,34 @@ from gossamer.report._paper import (
     write_figures,
     write_run_figures,
 )
-from gossamer.report._ports import port_text
-from gossamer.report._words import accuracy_text, comparison_text, describe, event_words
+from gossamer.report.ports import port_text
+from gossamer.report.words import accuracy_text, comparison_text, describe, event_words
+from gossamer.results.comparison import Comparison, compare
+from gossamer.results.recorded import Recorded
+from gossamer.util.files import write_whole
+from gossamer.util.lazy import lazy_names
+from gossamer.util.outputs import check_outputs, starting_with
 
 if TYPE_CHECKING:
-    from gossamer.report._boards import BOARDS, BOARDS_FORMAT, BUTTONS, REFUSED, REQUESTS, TRACE_ENDED, read_boards
-    from gossamer.report._bursts import Burst, BurstPart, read_bursts, write_bursts
-    from gossamer.report._clips import PLOT_WIDTH, Clip, ClipGroup, ClipKind, Stretch
-    from gossamer.report._guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
-    from gossamer.report._holdings import holdings_page
-    from gossamer.report._review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
-    from gossamer.report._scatter import Scatter
-    from gossamer.report._spread import Spread, SpreadBoard
+    from gossamer.report.boards import BOARDS, BOARDS_FORMAT, BUTTONS, REFUSED, REQUESTS, TRACE_ENDED, read_boards
+    from gossamer.report.bursts import Burst, BurstPart, read_bursts, write_bursts
+    from gossamer.report.clips import PLOT_WIDTH, Clip, ClipGroup, ClipKind, Stretch
+    from gossamer.report.guesses import BLANK, GUESSES, GUESSES_FORMAT, NO_CLASS, FleetGuesses, Timeline
+    from gossamer.report.holdings import holdings_page
+    from gossamer.report.review import REVIEW, REVIEW_FORMAT, Headline, Review, ScoreTable
+    from gossamer.report.scatter import Scatter
+    from gossamer.report.spread_chart import Spread, SpreadBoard
 else:  # The report of an experiment's run needs none of these.
     __getattr__ = lazy_names(
         __name__,
-        _boards="BOARDS BOARDS_FORMAT BUTTONS REFUSED REQUESTS TRACE_ENDED read_boards",
-        _bursts="Burst BurstPart read_bursts write_bursts",
-        _clips="PLOT_WIDTH Clip ClipGroup ClipKind Stretch",
-        _guesses="BLANK GUESSES GUESSES_FORMAT NO_CLASS FleetGuesses Timeline",
-        _holdings="holdings_page",
-        _review="REVIEW REVIEW_FORMAT Headline Review ScoreTable",
-        _scatter="Scatter",
-        _spread="Spread SpreadBoard",
+        boards="BOARDS BOARDS_FORMAT BUTTONS REFUSED REQUESTS TRACE_ENDED read_boards",
+        bursts="Burst BurstPart read_bursts write_bursts",
+        clips="PLOT_WIDTH Clip ClipGroup ClipKind Stretch",
+        guesses="BLANK GUESSES GUESSES_FORMAT NO_CLASS FleetGuesses Timeline",
+        holdings="holdings_page",
+        review="REVIEW REVIEW_FORMAT Headline Review ScoreTable",
+        scatter="Scatter",
+        spread_chart="Spread SpreadBoard",
     )
 
 __all__ = [

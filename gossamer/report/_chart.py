@@ -17,10 +17,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gossamer._results.references import reference_kind, reference_label
-from gossamer.report._markup import for_script, points, tenths
-from gossamer.report._numbers import amount, compact, percent, score_writer, size
-from gossamer.spec._metric import Metric
+from gossamer.report.markup import for_script, points, tenths
+from gossamer.report.numbers import amount, compact, percent, score_writer, size
+from gossamer.results.references import reference_kind, reference_label
+from gossamer.spec.metric import Metric
 
 SPREAD = 5  # numbers that sum up the nodes of a round
 _QUANTILES = np.array([[0.0], [1.0], [0.1], [0.9]])

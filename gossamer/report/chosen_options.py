@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from gossamer._results.comparison import Comparison
 from gossamer.errors import GossamerError
 from gossamer.experiment import TAGS, Experiment
-from gossamer.experiment._own_rules import WORKED_OUT, OwnRules
+from gossamer.experiment.own_rules import WORKED_OUT, OwnRules
+from gossamer.results.comparison import Comparison
 
 _BUFFERS: Final = ("policy.fifo", "link.reassembly")  # Their defaults depend on the graph.
 

@@ -2,19 +2,19 @@
 
 from typing import TYPE_CHECKING
 
-from gossamer._util.lazy import lazy_names
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import Array, f32, kept, option, rounds, scratch, u16, u32
 from gossamer.rules.errors import RulesError, RulesFaultError, RulesProblem
 from gossamer.rules.functions import below, exp, finite, log, mul_div, sqrt, unit
+from gossamer.util.lazy import lazy_names
 
 if TYPE_CHECKING:
-    from gossamer.rules._as_file import as_file
+    from gossamer.rules.class_files import as_file
     from gossamer.rules.node import Node
     from gossamer.rules.program import Option, Plan, Program, c_source, load, rules_hash
 else:  # These need the compiler of rules, which a run of a built-in policy does without.
     __getattr__ = lazy_names(
-        __name__, _as_file="as_file", node="Node", program="Option Plan Program c_source load rules_hash"
+        __name__, class_files="as_file", node="Node", program="Option Plan Program c_source load rules_hash"
     )
 
 __all__ = [

@@ -19,7 +19,7 @@ from typing import Final
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.rules._attack_view import Arrays, AttackView, each_array
+from gossamer.rules.attack_view import Arrays, AttackView, each_array
 from gossamer.spec.array_message import Array, is_falsifiable
 from gossamer.spec.nn import F32
 

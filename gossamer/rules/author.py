@@ -12,8 +12,8 @@ from typing import Any, ClassVar, Final, Protocol
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.rules._bindings import ASSIGNED_BY, at_home
-from gossamer.rules._common_draws import hash_key, normals
+from gossamer.rules.bindings import ASSIGNED_BY, at_home
+from gossamer.rules.common_draws import hash_key, normals
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.functions import log, sqrt, unit
 from gossamer.spec import rng

@@ -23,7 +23,7 @@ give the same weights as ours within 1e-6 (docs/results/real-boards.md). We diff
 
 - The defaults differ. Their firmware ranks parameters by magnitude, and sends 6 messages from 3 segments. That is
   `score = "weight"`, `sends = 6` and `segments = 3`. We rank by the change in this round, and send 7 from 5.
-- `_scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
+- `scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
 - `success_base` is raised to a merge weight as it is, whereas they first normalize the weights.
 - By default, a node measures its success on a part of its own samples. Their nodes share a set with all classes.
 - The head, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.
@@ -37,14 +37,14 @@ give the same weights as ours within 1e-6 (docs/results/real-boards.md). We diff
 
 from __future__ import annotations
 
-from gossamer.rules._to_all import ToAll
 from gossamer.rules.declare import f32, kept, option, scratch, u16, u32
 from gossamer.rules.functions import below, exp, finite, log, mul_div, unit
+from gossamer.rules.to_all import ToAll
 from gossamer.spec.constants import Score, Spread, Success
 
 __all__ = ["Gist"]
 
-# The values of `score` that need only the weights. The node computes the others in `average` (`_scores.py`).
+# The values of `score` that need only the weights. The node computes the others in `average` (`scores.py`).
 WEIGHT = int(Score.WEIGHT)
 UPDATE = int(Score.UPDATE)
 PENDING = int(Score.PENDING)

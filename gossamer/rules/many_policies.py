@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from gossamer.rules._checking.checks import check
-from gossamer.rules._layout import arrays, count
-from gossamer.rules._python.form import python_form
-from gossamer.rules._reading.classes import ReadClass, read_class
 from gossamer.rules.author import Rules
+from gossamer.rules.checking.checks import check
+from gossamer.rules.layout import arrays, count
+from gossamer.rules.python.form import python_form
+from gossamer.rules.reading.classes import ReadClass, read_class
 from gossamer.spec.units import rank
 
 if TYPE_CHECKING:
-    from gossamer.rules._round import Round
+    from gossamer.rules.round import Round
 
 
 def read_policy(cls: type[Rules]) -> ReadClass:

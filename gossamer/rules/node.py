@@ -8,14 +8,14 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.rules._bindings import WITH_HOME, return_home
-from gossamer.rules._kept import as_seen
-from gossamer.rules._layout import arrays, by_peers, count, has_places, metrics, singles
-from gossamer.rules._reading.classes import ReadClass, has_own
-from gossamer.rules._table import ARRAYS, FACTS, YIELDING
 from gossamer.rules.author import Engine, Packed, Rules, State, begin_steps, settled
+from gossamer.rules.bindings import WITH_HOME, return_home
 from gossamer.rules.declare import Declared, Fields
 from gossamer.rules.errors import RulesFaultError
+from gossamer.rules.kept_fields import as_seen
+from gossamer.rules.layout import arrays, by_peers, count, has_places, metrics, singles
+from gossamer.rules.reading.classes import ReadClass, has_own
+from gossamer.rules.table import ARRAYS, FACTS, YIELDING
 from gossamer.spec.topology import source_at
 
 

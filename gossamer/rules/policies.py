@@ -14,7 +14,6 @@ Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also impo
 
 from __future__ import annotations
 
-from gossamer.rules._to_all import ToAll as ToAll
 from gossamer.rules.declare import f32, kept, option, scratch, u16, u32
 from gossamer.rules.gist import (  # noqa: F401
     BALANCED,
@@ -27,6 +26,7 @@ from gossamer.rules.gist import (  # noqa: F401
     WITHOUT_REPLACEMENT,
     Gist,
 )
+from gossamer.rules.to_all import ToAll as ToAll
 
 
 class DPSGD(ToAll):

@@ -14,14 +14,17 @@ from typing import Any, Literal, Self
 
 import numpy as np
 
-from gossamer.rules._arrays.statements import lower
-from gossamer.rules._c import classes as c_classes
-from gossamer.rules._checking.checks import check
-from gossamer.rules._checking.left_out import left_out
-from gossamer.rules._checking.sends import most_sends
-from gossamer.rules._checking.warnings import warnings_of
-from gossamer.rules._checking.writes import Writes
-from gossamer.rules._layout import (
+from gossamer.rules.arrays.statements import lower
+from gossamer.rules.author import Rules, State
+from gossamer.rules.c import classes as c_classes
+from gossamer.rules.checking.checks import check
+from gossamer.rules.checking.left_out import left_out
+from gossamer.rules.checking.sends import most_sends
+from gossamer.rules.checking.warnings import warnings_of
+from gossamer.rules.checking.writes import Writes
+from gossamer.rules.declare import TYPE_NAMES
+from gossamer.rules.errors import RulesError, RulesProblem
+from gossamer.rules.layout import (
     HOMES,
     WIDTHS,
     arrays,
@@ -39,20 +42,17 @@ from gossamer.rules._layout import (
     trains_scored,
     uses,
 )
-from gossamer.rules._limits import memory_bytes_max
-from gossamer.rules._python.form import python_form
-from gossamer.rules._reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, read_class
-from gossamer.rules._reading.file import RuleFile, read_text
-from gossamer.rules._reading.scored import scored_of
-from gossamer.rules._reading.texts import problem_at
-from gossamer.rules._reading.without_running import is_trusted
-from gossamer.rules._table import BY_SAMPLE
-from gossamer.rules._tree import LANGUAGE_VERSION
-from gossamer.rules.author import Rules, State
-from gossamer.rules.declare import TYPE_NAMES
-from gossamer.rules.errors import RulesError, RulesProblem
-from gossamer.rules.methods._released import RELEASED_HASHES
+from gossamer.rules.limits import memory_bytes_max
 from gossamer.rules.node import Node
+from gossamer.rules.python.form import python_form
+from gossamer.rules.reading.classes import EARLIER_SCHEDULE, ReadClass, fits, has_own, read_class
+from gossamer.rules.reading.file import RuleFile, read_text
+from gossamer.rules.reading.scored import scored_of
+from gossamer.rules.reading.texts import problem_at
+from gossamer.rules.reading.without_running import is_trusted
+from gossamer.rules.released_methods import RELEASED_HASHES
+from gossamer.rules.table import BY_SAMPLE
+from gossamer.rules.tree import LANGUAGE_VERSION
 from gossamer.spec.array_message import Bound
 from gossamer.spec.constants import Element, Stream
 from gossamer.spec.local import most_steps

@@ -9,18 +9,18 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossamer._results.recorded import is_run, read_info
-from gossamer._system import IS_WINDOWS, quoted, system
 from gossamer.errors import GossamerError, RunError, need_linux
 from gossamer.experiment import Experiment
-from gossamer.experiment._rules_memory import rules_memory, temporaries_hint
+from gossamer.experiment.rules_memory import rules_memory, temporaries_hint
 from gossamer.job import Job
 from gossamer.place import Place, Tell
+from gossamer.results.recorded import is_run, read_info
+from gossamer.system import IS_WINDOWS, quoted, system
 
 if TYPE_CHECKING:
     from gossamer.hil import Bench, Port
-    from gossamer.hil._power import PowerSwitch
-    from gossamer.runs._dialog import TerminalDialog
+    from gossamer.hil.power import PowerSwitch
+    from gossamer.runs.dialog import TerminalDialog
     from gossamer.toolchain import Image
 
 DESK: Final = Path("boards.toml")
@@ -70,7 +70,7 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
 
     nodes = experiment.experiment.nodes
     if request.broker is not None:
-        from gossamer.hil._idf.wireless import check_wireless
+        from gossamer.hil.idf.wireless import check_wireless
 
         check_wireless(experiment, request.broker, may_flash=request.wifi is not None)
         return
@@ -102,15 +102,15 @@ def check_bench(request: BenchRequest, experiment: Experiment) -> None:
 
 def open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
     """Open the place; `told` hears what boards are doing while they are made ready."""
-    from gossamer.hil._cables import CableLog, logging_cables
+    from gossamer.hil.cables import CableLog, logging_cables
 
     with logging_cables(CableLog(lambda port, text: tell("progress", why=f"warning: {port}: {text}"))):
         return _open_hil(job, request, folder, tell, told)
 
 
 def _open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: Callable[[Port, str], None]) -> Place:
-    from gossamer._util.keys import kept_key
-    from gossamer.runs._dialog import TerminalDialog
+    from gossamer.runs.dialog import TerminalDialog
+    from gossamer.util.keys import kept_key
 
     if IS_WINDOWS:  # which cannot wait for a port
         need_linux("an experiment on boards")
@@ -125,7 +125,7 @@ def _open_hil(job: Job, request: BenchRequest, folder: Path, tell: Tell, told: C
     from gossamer.hil import HilPlace
 
     if request.virtual:
-        from gossamer.twin_emu._machines.virtual import VirtualBench
+        from gossamer.twin_emu.machines.virtual import VirtualBench
 
         check_fits(job)
         return HilPlace(job, folder, VirtualBench(request.virtual, folder / "state" / "boards"), tell=tell)
@@ -162,9 +162,9 @@ def prepare_wired(
     The `earlier` boards of a run are preferred, and `switches` are for boards that do not answer. With `defer`, the
     nodes of ports that fail are left out, and it is given the error.
     """
-    from gossamer._util.keys import new_key
-    from gossamer.hil._choosing import Choice
-    from gossamer.runs._wired import IdfBench, bare_bench
+    from gossamer.hil.choosing import Choice
+    from gossamer.runs.wired import IdfBench, bare_bench
+    from gossamer.util.keys import new_key
 
     choice = Choice(wanted, earlier or {}, switches or {}, defer)
     if _fits_bare_metal(job):
@@ -191,8 +191,8 @@ def _fits_bare_metal(job: Job) -> bool:
 
 def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, dialog: TerminalDialog) -> Place:
     """Flash the boards if --wifi is given and all are plugged in. Otherwise they must be at the broker already."""
-    from gossamer.hil._choosing import Choice
-    from gossamer.hil._idf.wireless import WirelessBench
+    from gossamer.hil.choosing import Choice
+    from gossamer.hil.idf.wireless import WirelessBench
     from gossamer.hil.place import assign
     from gossamer.hil.usb import find_ports
 
@@ -214,7 +214,7 @@ def _open_wireless(job: Job, request: BenchRequest, folder: Path, tell: Tell, di
 
 def _key_of_flashed(job: Job) -> bytes:
     """Return the key of boards that were flashed by hand: the one given, else the one kept. Raises RunError."""
-    from gossamer._util.keys import given_key, is_key_given, kept_key
+    from gossamer.util.keys import given_key, is_key_given, kept_key
 
     return given_key() if is_key_given() else kept_key(job.image)
 
@@ -230,7 +230,7 @@ def check_fits(job: Job) -> None:
 
 def wanted_boards(request: BenchRequest) -> Mapping[int, str]:
     """Return which board is which node, as far as a file says so."""
-    from gossamer.hil.desk import read_desk
+    from gossamer.hil.boards_file import read_desk
 
     path = _desk_file(request)
     return {} if path is None else read_desk(path)
@@ -238,7 +238,7 @@ def wanted_boards(request: BenchRequest) -> Mapping[int, str]:
 
 def power_switches(request: BenchRequest, warn: Callable[[str], None]) -> Mapping[int, PowerSwitch]:
     """Return the commands of the same file that switch the power of nodes."""
-    from gossamer.hil.desk import read_switches
+    from gossamer.hil.boards_file import read_switches
 
     path = _desk_file(request)
     return {} if path is None else read_switches(path, warn)
@@ -259,8 +259,8 @@ def known_boards(request: BenchRequest, nodes: int) -> Mapping[int, str]:
 
     A named board that is missing has its power cycled, if the file says how.
     """
-    from gossamer.hil._choosing import Choice, switch_on_missing
     from gossamer.hil.bench import as_mac
+    from gossamer.hil.choosing import Choice, switch_on_missing
     from gossamer.hil.usb import tell_apart
 
     wanted = wanted_boards(request)
@@ -286,7 +286,7 @@ def ram_parts(job: Job, image: Image) -> dict[str, int]:
 
     Raises BuildError without a C compiler of this machine, which the core is asked through.
     """
-    from gossamer.twin_emu._checks.sizes import line_bytes
+    from gossamer.twin_emu.checks.sizes import line_bytes
     from gossamer.twin_sim.native_nodes import node_parts
 
     boards, numbers = job.experiment.boards, range(len(job.shards))

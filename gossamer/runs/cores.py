@@ -15,8 +15,8 @@ from multiprocessing.connection import Connection
 from queue import Empty, SimpleQueue
 from typing import Any, Final, Protocol
 
-from gossamer._system import IS_WINDOWS, WAIT_S, system
 from gossamer.errors import RunError
+from gossamer.system import IS_WINDOWS, WAIT_S, system
 
 _WINDOWS_JOBS_MAX: Final = 61  # that ProcessPoolExecutor takes there
 

@@ -13,7 +13,7 @@ from typing import Any, Final, Protocol, Self
 from gossamer.errors import RunError
 from gossamer.place import Place, Row
 from gossamer.record import Recorder
-from gossamer.runs._evictions import without_evictions
+from gossamer.runs.evictions import without_evictions
 from gossamer.spec.nn import Bool
 
 SAVE_EVERY_S: Final = 5.0

@@ -9,10 +9,10 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
-from gossamer._results.recorded import as_begun, different_keys, is_run, read_info, read_recorded_experiment
-from gossamer._util.whole_folder import recover
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
+from gossamer.results.recorded import as_begun, different_keys, is_run, read_info, read_recorded_experiment
+from gossamer.util.whole_folder import recover
 
 _RUNS: Final = Path("runs")
 

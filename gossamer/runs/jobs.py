@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from gossamer._results.recorded import MODEL, as_begun
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_data, load_experiment, place_problems
-from gossamer.experiment._trained_scaling import TrainedScaling, scaling_files
+from gossamer.experiment.trained_scaling import TrainedScaling, scaling_files
 from gossamer.job import Job
-from gossamer.runs._memory import check_experiment_fits, check_job_fits
+from gossamer.results.recorded import MODEL, as_begun
+from gossamer.runs.memory import check_experiment_fits, check_job_fits
 
 
 def prepare(
@@ -49,7 +49,7 @@ def prepare(
 
 def _check_same_scaling(job: Job, folder: Path) -> None:
     """Raise RunError if the first weights now bring another scaling than the run in a folder began with."""
-    from gossamer.models._rescaling import scale_alike
+    from gossamer.models.rescaling import scale_alike
 
     if not scaling_files(job.experiment) or not (folder / MODEL).is_file():
         return

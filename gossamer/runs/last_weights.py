@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from gossamer._util.user_code import in_words
 from gossamer.errors import GossamerError, RunError
 from gossamer.job import Job
 from gossamer.record import Recorder
-from gossamer.runs._judging.runs import DIFFERS, lost_nodes
-from gossamer.runs._recovering import OtherWeightsError, recover_weights
+from gossamer.runs.judging.runs import DIFFERS, lost_nodes
+from gossamer.runs.recovering import OtherWeightsError, recover_weights
 from gossamer.runs.watching import Watcher
 from gossamer.spec.nn import F32
+from gossamer.util.user_code import in_words
 
 
 def recovered_weights(job: Job, recorder: Recorder, watcher: Watcher, is_repeatable: bool) -> F32 | None:

@@ -6,17 +6,17 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer._system import IS_WINDOWS
 from gossamer.errors import need_linux
 from gossamer.experiment import Experiment, drains
 from gossamer.experiment._model import has_virtual_time
 from gossamer.job import Job
 from gossamer.place import Place, Tell
+from gossamer.system import IS_WINDOWS
 
 if TYPE_CHECKING:
     from gossamer.hil import Port
     from gossamer.runs.bench import BenchRequest
-    from gossamer.timing._workload import Workload
+    from gossamer.timing.workload import Workload
 
 
 def open_place(
@@ -32,7 +32,7 @@ def open_place(
 ) -> Place:
     """Open the place; imported late, so that a broken one does not stop the others."""
     from gossamer import twin_sim
-    from gossamer.twin_sim._batteries import with_batteries
+    from gossamer.twin_sim.batteries import with_batteries
 
     if where not in ("hil", "emu"):
         return twin_sim.open_place(job, where, engine, folder, threads, tell, workload)
@@ -49,14 +49,14 @@ def _open_boards(
         assert bench is not None
         return open_hil(job, bench, folder, tell, told)
     if job.experiment.emu.backend == "remote":
-        from gossamer._util.keys import given_key
         from gossamer.link.remote_place import RemotePlace
+        from gossamer.util.keys import given_key
 
         return RemotePlace(job, folder, job.experiment.emu, given_key(), tell=tell)
     if job.experiment.emu.machine == "esp32s3":
         from gossamer.toolchain import find_esp_emu
-        from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
-        from gossamer.twin_emu._machines.espressif import EspressifPlace
+        from gossamer.twin_emu.machines.esp_emu import EspEmuPlace
+        from gossamer.twin_emu.machines.espressif import EspressifPlace
 
         return (EspressifPlace if find_esp_emu() is None else EspEmuPlace)(job, folder, tell=tell)
     if job.experiment.emu.renode is not None:
@@ -101,8 +101,8 @@ def check_translated(experiment: Experiment) -> None:
 def check_place(where: str, experiment: Experiment) -> None:
     """Find what nodes need that are not simulated: as processes, emulated, or on boards. Raises GossamerError."""
     from gossamer import native
-    from gossamer.link._virtual import check_virtual_clock
     from gossamer.link.free import check_real_time
+    from gossamer.link.virtual import check_virtual_clock
 
     check_translated(experiment)
     experiment.faults.refuse_attack()
@@ -124,8 +124,8 @@ def _check_emulation(experiment: Experiment) -> None:
 
     emu, wait_s = experiment.emu, 0.0
     if emu.backend == "remote":
-        from gossamer._util.keys import given_key
-        from gossamer.twin_emu._clusters.gateway import BROKER_WAIT_S
+        from gossamer.twin_emu.clusters.gateway import BROKER_WAIT_S
+        from gossamer.util.keys import given_key
 
         given_key()
         wait_s = BROKER_WAIT_S
@@ -144,7 +144,7 @@ def _check_emulation(experiment: Experiment) -> None:
 
         container.check(toolchain.find_renode())
     elif emu.backend == "docker":
-        from gossamer.twin_emu._containers.containers import check
+        from gossamer.twin_emu.containers.containers import check
 
         check(emu.image)
     _check_broker(emu.broker, experiment, wait_s)

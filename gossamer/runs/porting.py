@@ -23,11 +23,11 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer._results.comparison import PORT_TOLERANCE, Comparison, Parting, PortCheck, compare
-from gossamer._results.drafts import ROUND_WEIGHTS_MIB_MAX, RoundWeights
-from gossamer._results.recorded import EXPERIMENT, Recorded
 from gossamer.errors import GossamerError, RunError
 from gossamer.job import Job
+from gossamer.results.comparison import PORT_TOLERANCE, Comparison, Parting, PortCheck, compare
+from gossamer.results.drafts import ROUND_WEIGHTS_MIB_MAX, RoundWeights
+from gossamer.results.recorded import EXPERIMENT, Recorded
 from gossamer.runs.jobs import prepare
 from gossamer.spec.nn import F32, Bool
 

@@ -11,14 +11,14 @@ from collections.abc import Iterator, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
-from gossamer._results.standing import Scores, Standing
-from gossamer._util.outcome import row_scores
-from gossamer._util.progress import showing_progress
-from gossamer._util.rows import table_of
-from gossamer._util.text import counted
 from gossamer.place import Row
+from gossamer.results.standing import Scores, Standing
 from gossamer.runs.driving import Progress
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec.metric import ACCURACY, Metric
+from gossamer.util.outcome import row_scores
+from gossamer.util.progress import showing_progress
+from gossamer.util.rows import table_of
+from gossamer.util.text import counted
 
 if TYPE_CHECKING:
     from gossamer.hil import Port

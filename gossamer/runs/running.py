@@ -10,30 +10,33 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer._results.classes import stored_class_scores
-from gossamer._results.constant import constant_score
-from gossamer._results.drafts import untranslated_note
-from gossamer._results.extra_columns import node_means
-from gossamer._results.own_files import is_free
-from gossamer._results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
-from gossamer._results.references import constant_meaning, labelled
-from gossamer._system import quoted
-from gossamer._util.text import counted
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, ranges
-from gossamer.experiment._attack import check_trusted
+from gossamer.experiment.attack import check_trusted
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
 from gossamer.report import accuracy_text, cost_lines, write_report
-from gossamer.runs._judging.runs import check_nodes, lost_nodes
-from gossamer.runs._last_good import keeping_last_good
-from gossamer.runs._memory import engine_at
-from gossamer.runs._metrics.built_in import Callback
-from gossamer.runs._metrics.classes import class_scores
-from gossamer.runs._metrics.last_scores import common_scores, last_weights
-from gossamer.runs._metrics.place import Stopping, callbacks_of, measured
-from gossamer.runs._private import (
+from gossamer.results.classes import stored_class_scores
+from gossamer.results.constant import constant_score
+from gossamer.results.drafts import untranslated_note
+from gossamer.results.extra_columns import node_means
+from gossamer.results.own_files import is_free
+from gossamer.results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
+from gossamer.results.references import constant_meaning, labelled
+from gossamer.runs.driving import Progress, Stop, drive
+from gossamer.runs.folders import folder_to_resume, new_folder
+from gossamer.runs.jobs import load, prepare
+from gossamer.runs.judging.runs import check_nodes, lost_nodes
+from gossamer.runs.last_good import keeping_last_good
+from gossamer.runs.last_weights import keep_after_interrupt, note_callback_stop, recovered_weights
+from gossamer.runs.memory import engine_at
+from gossamer.runs.metrics.built_in import Callback
+from gossamer.runs.metrics.classes import class_scores
+from gossamer.runs.metrics.last_scores import common_scores, last_weights
+from gossamer.runs.metrics.place import Stopping, callbacks_of, measured
+from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
+from gossamer.runs.private import (
     NOT_RESUMABLE,
     check_recorded_default,
     check_resuming,
@@ -41,18 +44,15 @@ from gossamer.runs._private import (
     has_secret_noise,
     privacy_warnings,
 )
-from gossamer.runs._profiles import check_profiles, place_misfits
-from gossamer.runs._stopping import has_reached
-from gossamer.runs.driving import Progress, Stop, drive
-from gossamer.runs.folders import folder_to_resume, new_folder
-from gossamer.runs.jobs import load, prepare
-from gossamer.runs.last_weights import keep_after_interrupt, note_callback_stop, recovered_weights
-from gossamer.runs.places import check_boards, check_place, lockstep_note, open_place, runs_in_real_time
+from gossamer.runs.profiles import check_profiles, place_misfits
+from gossamer.runs.stopping import has_reached
 from gossamer.runs.watching import Serve, Watcher, in_words
 from gossamer.spec.constants import SEAL_BYTES
 from gossamer.spec.nn import F32
-from gossamer.timing._workload import Workload
+from gossamer.system import quoted
+from gossamer.timing.workload import Workload
 from gossamer.track import reach
+from gossamer.util.text import counted
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest
@@ -120,7 +120,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         out = folder_to_resume(default_name(request, asked), asked)
     resumed = out if out is not None and request.resume and is_run(out) and not is_free(out) else None
     if resumed is not None:
-        from gossamer.runs._corrected import refuse_corrected
+        from gossamer.runs.corrected import refuse_corrected
 
         refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
     asked_engine = recorded_engine(resumed) if resumed is not None and request.engine == "auto" else request.engine
@@ -229,7 +229,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
 
 
 def _carry_over(job: Job, folder: Path, where: str, watcher: Watcher) -> None:
-    from gossamer.twin_sim._longer import carry_state_over
+    from gossamer.twin_sim.longer import carry_state_over
 
     carry_state_over(job, folder)
     if where != "sim":
@@ -247,7 +247,7 @@ def _note_rules(experiment: Experiment, engine: str, watcher: Watcher) -> None:
 
 
 def _keep_model(job: Job, recorder: Recorder) -> None:
-    from gossamer.models._kept import dump_kept
+    from gossamer.models.kept import dump_kept
 
     recorder.keep_model(dump_kept(job))
 
@@ -265,15 +265,15 @@ def _score_absent_nodes(job: Job, recorder: Recorder, weights: F32 | None, engin
 
 
 def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: Watcher) -> None:
-    from gossamer.runs._metrics.reference_training import choose_training
-    from gossamer.runs._metrics.references import missing_references, train_references
+    from gossamer.runs.metrics.reference_training import choose_training
+    from gossamer.runs.metrics.references import missing_references, train_references
 
     watcher.say("training the baselines")
     training = choose_training(job.experiment)
     if isinstance(training, str):
         watcher.say(missing_references(training))
         return
-    from gossamer.experiment._references import trained_with
+    from gossamer.experiment.references import trained_with
 
     watcher.say(f"the baselines use {training}, which did best on validation samples")
     found = train_references(trained_with(job.experiment, training), threads=threads)

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from gossamer._network import Channel
-from gossamer._study import Cache, Description, Outcome, ReferenceCache, Study, Trial, Usage, with_best_settings
-from gossamer._study._report import TrialKey, trial_key
-from gossamer._study.status import Status, fingerprint, read_status
 from gossamer.errors import GossamerError
-from gossamer.runs._findings import Found
-from gossamer.runs._study_references import kept_references
+from gossamer.network import Channel
+from gossamer.runs.findings import Found
+from gossamer.runs.study_references import kept_references
+from gossamer.trials import Cache, Description, Outcome, ReferenceCache, Study, Trial, Usage, with_best_settings
+from gossamer.trials.report import TrialKey, trial_key
+from gossamer.trials.status import Status, fingerprint, read_status
 
 
 class StoredStudy:

@@ -8,11 +8,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from gossamer._study import Description, Outcome, References, Study, Trial, page
-from gossamer._study._outputs import write_outputs
-from gossamer._study.status import fingerprint, write_status
 from gossamer.errors import GossamerError
 from gossamer.runs.watching import Serve, Watcher
+from gossamer.trials import Description, Outcome, References, Study, Trial, page
+from gossamer.trials.outputs import write_outputs
+from gossamer.trials.status import fingerprint, write_status
 
 
 class StudyProgress:

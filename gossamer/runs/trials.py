@@ -11,22 +11,22 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from gossamer._results.extra_columns import Values
-from gossamer._results.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
-from gossamer._results.recorded import EXPERIMENT, RUN, read_info
-from gossamer._results.trial_file import stored_columns
-from gossamer._util.files import write_changed
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line, dump, names_rules, split
-from gossamer.experiment._named_files import PATHS
-from gossamer.experiment._own_rules import CODE_KEYS
-from gossamer.experiment._public_rows import PUBLIC_ROWS
-from gossamer.experiment._rules_needs import metrics_of
+from gossamer.experiment.named_files import PATHS
+from gossamer.experiment.own_rules import CODE_KEYS
+from gossamer.experiment.public_rows import PUBLIC_ROWS
+from gossamer.experiment.rules_needs import metrics_of
 from gossamer.record import GIVEN, Run, is_run, read_run
-from gossamer.runs._metrics.built_in import BUILT_IN
-from gossamer.runs._metrics.view import Evaluation
+from gossamer.results.extra_columns import Values
+from gossamer.results.recipes import COPIES, REPEAT, RUNS, Recipe, stored_recipes
+from gossamer.results.recorded import EXPERIMENT, RUN, read_info
+from gossamer.results.trial_file import stored_columns
+from gossamer.runs.metrics.built_in import BUILT_IN
+from gossamer.runs.metrics.view import Evaluation
 from gossamer.runs.running import RunRequest, run_experiment
 from gossamer.runs.watching import Watcher
+from gossamer.util.files import write_changed
 
 
 def run_folder_of(path: Path, watcher: Watcher) -> Path:

@@ -8,15 +8,15 @@ from contextlib import AbstractContextManager, nullcontext
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
-from gossamer._results.standing import Scores
 from gossamer.place import Row
 from gossamer.report import event_words
+from gossamer.results.standing import Scores
 from gossamer.runs.driving import Progress
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec.metric import ACCURACY, Metric
 
 if TYPE_CHECKING:
     from gossamer.hil import Port
-    from gossamer.runs._findings import StudyEnding
+    from gossamer.runs.findings import StudyEnding
 
 type Serve = Callable[[AbstractContextManager[Any]], Any]  # It enters a server, and later leaves it.
 

@@ -17,16 +17,16 @@ from random import Random
 from statistics import median
 from typing import Final
 
-from gossamer._study import TimedOutcome
-from gossamer._util.files import write_whole
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
-from gossamer.runs._memory import engine_at
 from gossamer.runs.cores import Workers
+from gossamer.runs.fault_schedules import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.jobs import prepare
+from gossamer.runs.memory import engine_at
 from gossamer.runs.studying import on_this_machine, run_trial
-from gossamer.runs.troubles import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.watching import Watcher
+from gossamer.trials import TimedOutcome
+from gossamer.util.files import write_whole
 
 LEAST_BUDGET: Final = 40
 _DRAWN: Final = 5  # one in so many runs tries a schedule drawn blindly

@@ -8,9 +8,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import fmath
-from gossamer.spec._fronts import F32, front_class
-from gossamer.spec._fronts.motion import Tables
 from gossamer.spec.constants import Front
+from gossamer.spec.fronts import F32, front_class
+from gossamer.spec.fronts.motion import Tables
 
 __all__ = ["F32", "Tables", "features", "to_bytes"]
 

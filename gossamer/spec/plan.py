@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.spec import rng, topology
-from gossamer.spec._batteries import Batteries
+from gossamer.spec.batteries import Batteries
 from gossamer.spec.constants import SERVER, PolicyKind, Stream
 from gossamer.spec.topology import Draws, Links
 

@@ -11,7 +11,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec import _slices, fmath, indexing, quant
+from gossamer.spec import fmath, indexing, quant
+from gossamer.spec import slices as slicing
 from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, TAG_BYTES, PolicyKind
 from gossamer.spec.nn import F32, I64, Bool, ordered_sum
 from gossamer.spec.settings import Settings
@@ -96,8 +97,8 @@ def _encode_slices(
     values, fragment = np.zeros_like(plain), np.zeros(plain.shape, np.int64)
     payload = np.zeros((parts, plain.shape[1]), np.int64)
     for k, node in np.ndindex(payload.shape):
-        slices = _slices.cut_slices(settings, units, units.order[part[units.order, node] == k], indexed)
-        payload[k, node] = _slices.message_bytes(settings, slices)
+        slices = slicing.cut_slices(settings, units, units.order[part[units.order, node] == k], indexed)
+        payload[k, node] = slicing.message_bytes(settings, slices)
         for number, one in enumerate(slices):
             values[one.parameters, node] = one.received(plain[:, node])
             fragment[one.parameters, node] = number

@@ -9,11 +9,11 @@ They are instructions of the emulated processor, not cycles: no board has confir
 
 from __future__ import annotations
 
-from gossamer.timing._cost import Cost
-from gossamer.timing._layers import Work
-from gossamer.timing._phases import Costs, Traffic, traffic_of
-from gossamer.timing._predicting import predict, round_work
-from gossamer.timing._table import STANDARD, Sample, Table, fit, nonnegative_least_squares
+from gossamer.timing.cost import Cost
+from gossamer.timing.layers import Work
+from gossamer.timing.phases import Costs, Traffic, traffic_of
+from gossamer.timing.predicting import predict, round_work
+from gossamer.timing.table import STANDARD, Sample, Table, fit, nonnegative_least_squares
 
 __all__ = [
     "STANDARD",

@@ -6,12 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer._util.memory import check_memory
-from gossamer._util.packed import too_large
 from gossamer.errors import Problem
 from gossamer.experiment import DataSection
-from gossamer.models._dataset import Dataset, HoldOut
-from gossamer.models.files._blocks import (
+from gossamer.models.dataset import Dataset, HoldOut
+from gossamer.models.files.blocks import (
     BLOCK_ROWS,
     Block,
     Cells,
@@ -21,11 +19,11 @@ from gossamer.models.files._blocks import (
     in_blocks,
     sheet_table,
 )
-from gossamer.models.files._bytes import BYTES_MAX, check_size, open_unpacked, read_bytes
-from gossamer.models.files._check import check
-from gossamer.models.files._cifar import read_cifar
-from gossamer.models.files._csv import first_cells, memory_to_read
-from gossamer.models.files._dates import (
+from gossamer.models.files.bytes import BYTES_MAX, check_size, open_unpacked, read_bytes
+from gossamer.models.files.checking import check
+from gossamer.models.files.cifar import read_cifar
+from gossamer.models.files.csv import first_cells, memory_to_read
+from gossamer.models.files.dates import (
     day_order,
     is_ambiguous,
     is_date,
@@ -34,39 +32,41 @@ from gossamer.models.files._dates import (
     seconds_of_day,
     unix_time,
 )
-from gossamer.models.files._edge_impulse import read_export
-from gossamer.models.files._finding import (
+from gossamer.models.files.edge_impulse import read_export
+from gossamer.models.files.finding import (
     files_below,
     find_data,
     in_order,
     refuse_sensors,
     without_projects,
 )
-from gossamer.models.files._findings import Findings, LabelKind, LeftOut, UnreadableError
-from gossamer.models.files._images import read_idx
-from gossamer.models.files._independent import Purpose
-from gossamer.models.files._layout import with_file_groups
-from gossamer.models.files._leaf import read_leaf
-from gossamer.models.files._meaning import clocks, evidence, headers, layouts, roles, units
-from gossamer.models.files._meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
-from gossamer.models.files._meaning.headers import MS_PER
-from gossamer.models.files._meaning.layouts import FILENAME, FOLDERNAME
-from gossamer.models.files._monitor import as_capture
-from gossamer.models.files._npz import read_npz
-from gossamer.models.files._numerals import MISSING, Mark, is_number, marks, number, numbers
-from gossamer.models.files._overview import first_columns, is_empty, later_cells
-from gossamer.models.files._parquet import parquet_table
-from gossamer.models.files._pictures import PictureError, as_shown, is_picture, opened_picture, pixels_of
-from gossamer.models.files._raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant, no_label_among
-from gossamer.models.files._remedies import Remedies
-from gossamer.models.files._several import read_several
-from gossamer.models.files._sheet import Row, Sheet, find_sheet
-from gossamer.models.files._tables import read_tables
-from gossamer.models.files._test_rows import Order, choose_tests, places_of
-from gossamer.models.files._text import Text, find_text, start_of
-from gossamer.models.files._widths import check_file_width
-from gossamer.spec._tasks import TaskDefinition, task_of
+from gossamer.models.files.findings import Findings, LabelKind, LeftOut, UnreadableError
+from gossamer.models.files.images import read_idx
+from gossamer.models.files.independent import Purpose
+from gossamer.models.files.layout import with_file_groups
+from gossamer.models.files.leaf import read_leaf
+from gossamer.models.files.meaning import clocks, evidence, headers, layouts, roles, units
+from gossamer.models.files.meaning.evidence import F64, READINGS_MIN, Recording, activity_by_class, by_class, spread_of
+from gossamer.models.files.meaning.headers import MS_PER
+from gossamer.models.files.meaning.layouts import FILENAME, FOLDERNAME
+from gossamer.models.files.monitor import as_capture
+from gossamer.models.files.npz import read_npz
+from gossamer.models.files.numerals import MISSING, Mark, is_number, marks, number, numbers
+from gossamer.models.files.overview import first_columns, is_empty, later_cells
+from gossamer.models.files.parquet import parquet_table
+from gossamer.models.files.pictures import PictureError, as_shown, is_picture, opened_picture, pixels_of
+from gossamer.models.files.raw import NAMELESS, Labels, Raw, bare, find_column, folded, meant, no_label_among
+from gossamer.models.files.remedies import Remedies
+from gossamer.models.files.several import read_several
+from gossamer.models.files.sheet import Row, Sheet, find_sheet
+from gossamer.models.files.tables import read_tables
+from gossamer.models.files.test_rows import Order, choose_tests, places_of
+from gossamer.models.files.text import Text, find_text, start_of
+from gossamer.models.files.widths import check_file_width
 from gossamer.spec.constants import Task
+from gossamer.spec.tasks import TaskDefinition, task_of
+from gossamer.util.memory import check_memory
+from gossamer.util.packed import too_large
 
 __all__ = [
     "BLOCK_ROWS",

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.errors import GossamerError
-from gossamer.models.zoo._samples import Samples, of_data_set, of_noise, of_patterns
+from gossamer.models.zoo.samples import Samples, of_data_set, of_noise, of_patterns
 
 __all__ = ["Entry", "Samples", "get", "names"]
 

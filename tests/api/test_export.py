@@ -17,7 +17,7 @@ from sklearn.tree import DecisionTreeClassifier
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen import arduino
-from gossamer.codegen._inspection import host
+from gossamer.codegen.inspection import host
 from tests.archives import unpack
 from tests.compatibility.releases import RELEASED, archive_of
 

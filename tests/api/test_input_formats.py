@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api import _given
+from gossamer.api import given
 from gossamer.rules import RulesError, load
 from tests.experiment.small_run import BASE, HEAD
 
@@ -40,8 +40,8 @@ def test_data_in_another_form_is_refused_in_words(data: dict[str, Any], said: st
 
 def test_shards_tell_a_model_the_shape_of_its_input(monkeypatch: pytest.MonkeyPatch) -> None:
     shapes = []
-    monkeypatch.setattr(_given, "_model", lambda _, shape: shapes.append(shape))
-    _given.as_files({**BASE, "data": {"shards": zip([np.zeros((6, 1, 8, 8))] * 2, [Y] * 2, strict=True)}})
+    monkeypatch.setattr(given, "_model", lambda _, shape: shapes.append(shape))
+    given.as_files({**BASE, "data": {"shards": zip([np.zeros((6, 1, 8, 8))] * 2, [Y] * 2, strict=True)}})
     assert shapes == [(1, 8, 8)]
 
 

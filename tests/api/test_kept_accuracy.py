@@ -11,13 +11,13 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host
-from gossamer.codegen._quantization import from_job
-from gossamer.codegen._quantization.quantize import float_graph
-from gossamer.codegen._quantization.quantize_file import real_outputs
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization import from_job
+from gossamer.codegen.quantization.quantize import float_graph
+from gossamer.codegen.quantization.quantize_file import real_outputs
 from gossamer.runs.jobs import prepare
 from gossamer.spec.nn import Model, Network
 

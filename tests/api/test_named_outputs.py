@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._given_study import written_study
+from gossamer.api.given_study import written_study
 from tests.messages import mentions
 
 OUTPUTS = ("open", "pointer", "close")  # Sorting moves all three, and is not its own inverse.

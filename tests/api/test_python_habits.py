@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api.spelling import python_spelling
+from gossamer.api.spelling import python_spelling
 from tests.api.test_run import sections, small
 
 

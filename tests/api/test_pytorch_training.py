@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._models import take
+from gossamer.api.models import take
 from tests.api.torch_modules import Net, functional, one_channel, pretrained, residual, sequential, signal, time_first
 from tests.messages import mentions
 

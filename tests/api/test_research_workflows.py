@@ -13,12 +13,12 @@ import pytest
 
 import gossamer as gs
 from gossamer import native, track
-from gossamer._study import Cache, load_study
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.live import LiveRun, LiveStudy
 from gossamer.record import RunReader
 from gossamer.runs.stored_study import StoredStudy
+from gossamer.trials import Cache, load_study
 from tests.messages import mentions
 
 X = np.random.default_rng(1).uniform([10, 0], [30, 1000], (80, 2)).round(2)

@@ -17,11 +17,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._watch import Curves
-from gossamer._util.table import Table
+from gossamer.api.watch import Curves
 from gossamer.cli import main
 from gossamer.place import Row
 from gossamer.report import framed
+from gossamer.util.table import Table
 from tests.fakes import FakePlace
 from tests.messages import mentions
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._stored_arrays import as_stored
+from gossamer.api.stored_arrays import as_stored
 from tests.api.test_run import sections, small
 
 

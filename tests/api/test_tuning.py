@@ -18,9 +18,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._system import IS_WINDOWS
 from gossamer.cli import main
 from gossamer.experiment import dump
+from gossamer.system import IS_WINDOWS
 from tests.api.test_run import sections, small
 from tests.messages import mentions
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.typing import ArrayLike
 
-from gossamer._util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
+from gossamer.util.flash_chip import PAGE_PROGRAM_US, SECTOR_ERASE_US
 
 if TYPE_CHECKING:
     from tests.arduino.room import Room

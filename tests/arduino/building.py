@@ -13,9 +13,9 @@ from typing import Final
 
 import pytest
 
-from gossamer._util.cache import cached, make_cache_folder
 from gossamer.native import BuildError
-from gossamer.native._inputs import Inputs
+from gossamer.native.inputs import Inputs
+from gossamer.util.cache import cached, make_cache_folder
 from tests.hil.idf.project import HEADERS, STUBS
 
 HERE: Final = Path(__file__).parent

@@ -19,9 +19,9 @@ from functools import cache
 from pathlib import Path
 from typing import Final, Self
 
-from gossamer._network import Channel
 from gossamer.experiment import RadioSection
-from gossamer.fleet._twin.radio.medium import Medium, Turn, audiences_of
+from gossamer.fleet.twin.radio.medium import Medium, Turn, audiences_of
+from gossamer.network import Channel
 from tests.arduino.boards import DEFAULT_SCHEME, NEVER, PATIENCE_S, Board
 
 EVERYBODY: Final = 2**48 - 1

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet.image.memory import board_sizes
 from gossamer.native import BuildError
 from tests.arduino.building import HERE, chip_flags
 from tests.arduino.fleets import PLANTS, WIDE, WORDS, write_library, write_light_library
@@ -90,6 +90,6 @@ def test_a_library_is_written_without_a_compiler(
     def fail() -> None:
         raise BuildError("there is no compiler")
 
-    monkeypatch.setattr("gossamer.fleet._image.memory._library", fail)
+    monkeypatch.setattr("gossamer.fleet.image.memory._library", fail)
     write_library(tmp_path)
     assert "unknown whether the fleet fits" in capsys.readouterr().out

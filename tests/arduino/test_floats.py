@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._firmware.arduino.sources import PORT
+from gossamer.fleet.firmware.arduino.sources import PORT
 from gossamer.native import FIRMWARE, executable
 
 

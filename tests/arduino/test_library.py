@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._firmware.arduino.sketchbook import sketchbooks
-from gossamer.fleet._firmware.arduino.sources import PORT
-from gossamer.fleet._firmware.build import places_of, table_of
+from gossamer.fleet.firmware.arduino.sketchbook import sketchbooks
+from gossamer.fleet.firmware.arduino.sources import PORT
+from gossamer.fleet.firmware.build import places_of, table_of
 from gossamer.native import FIRMWARE
 from tests.arduino.fleets import PLANTS, write_library
 

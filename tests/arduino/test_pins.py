@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.arduino.sketches import learning_sketch
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.arduino.sketches import learning_sketch
 from tests.arduino.building import build, example, needs_core
 from tests.arduino.fleets import WORDS, write_light_library
 

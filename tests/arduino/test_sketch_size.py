@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._starters import STARTS, begin
 from gossamer.cli import main
+from gossamer.starters import STARTS, begin
 from tests.arduino import riscv
 
 pytestmark = [pytest.mark.long, riscv.needs_tools]

@@ -26,7 +26,7 @@ from gossamer.record import read_run
 from gossamer.runs.progress import LineProgress, building, rate_text, waiting
 from gossamer.runs.running import build_core
 from gossamer.runs.watching import Watcher
-from gossamer.timing._workload import Workload
+from gossamer.timing.workload import Workload
 from tests.fakes import FakePlace, record_run
 from tests.messages import mentions
 
@@ -68,7 +68,7 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_x=np.zeros((2, 1)),
         test_y=np.arange(2),
     )
-    monkeypatch.setattr("gossamer.models._kept.dump_kept", lambda job: b"")
+    monkeypatch.setattr("gossamer.models.kept.dump_kept", lambda job: b"")
     for module in "running", "last_weights":  # Fake nodes have none.
         monkeypatch.setattr(f"gossamer.runs.{module}.recovered_weights", lambda *_, **__: None)
     monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)

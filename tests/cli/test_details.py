@@ -9,18 +9,18 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from gossamer._results.classes import ClassScores
-from gossamer._util.details import Detail, as_details, prefixed, printer
-from gossamer.cli._fleet import print_scores
-from gossamer.cli._next_step import after_run, after_trial
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._new.tables import read_tables
-from gossamer.fleet._new.tables.left_out import note_lines
-from gossamer.fleet._scoring.headlines import result_lines
-from gossamer.fleet._scoring.score import Confusion, Score
-from gossamer.fleet._scoring.score_table import score_notes, start_notes
-from gossamer.fleet._traces.trace import NOBODY
+from gossamer.cli.fleet_try import print_scores
+from gossamer.cli.next_step import after_run, after_trial
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.new.tables import read_tables
+from gossamer.fleet.new.tables.left_out import note_lines
+from gossamer.fleet.scoring.headlines import result_lines
+from gossamer.fleet.scoring.score import Confusion, Score
+from gossamer.fleet.scoring.score_table import score_notes, start_notes
+from gossamer.fleet.traces.trace import NOBODY
 from gossamer.report._chart import equal_axes
+from gossamer.results.classes import ClassScores
+from gossamer.util.details import Detail, as_details, prefixed, printer
 from tests.messages import mentions
 from tests.new.test_guesses import CLASSES, NOISE, ROW, write
 
@@ -110,7 +110,7 @@ def test_unknown_rows_are_counted_as_the_answers_of_all_boards(fleet):
 
 
 def test_the_time_without_events_is_called_a_sum_only_for_several_boards(fleet, monkeypatch):
-    monkeypatch.setattr("gossamer.fleet._scoring.headlines.has_events", lambda fleet: True)
+    monkeypatch.setattr("gossamer.fleet.scoring.headlines.has_events", lambda fleet: True)
     board = Score(told=5, windows=30, events=4, found=3, alarms=1, quiet_h=0.5)
     assert result_lines(fleet, [board])[1] == "result: false alarms per hour 2.0 (1 in 30 min without events)"
     assert result_lines(fleet, [board] * 2)[1].endswith("2.0 (2 in 60 min without events, summed over 2 boards)")
@@ -166,8 +166,8 @@ def test_a_run_suggests_only_what_can_follow(monkeypatch, tmp_path, platform, on
     Path("out").mkdir()
     if weights:
         np.save("out/weights.npy", weights)
-    monkeypatch.setattr("gossamer.cli._next_step.IS_LINUX", platform == "linux")
-    monkeypatch.setattr("gossamer.cli._next_step.IS_WINDOWS", platform == "win32")
+    monkeypatch.setattr("gossamer.cli.next_step.IS_LINUX", platform == "linux")
+    monkeypatch.setattr("gossamer.cli.next_step.IS_WINDOWS", platform == "win32")
     request = SimpleNamespace(on=on, experiment=Path("e.toml"), overrides=("a.b=1",))
     experiment = SimpleNamespace(experiment=SimpleNamespace(pace=pace.split()[0]), virtual_only=pace.split()[1:])
     experiment.faults = SimpleNamespace(has_attack=False)

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._starters import begin
-from gossamer._util.whole_folder import recover
-from gossamer.cli import _new, main
+from gossamer.cli import main, new
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.models import zoo
 from gossamer.record import Recorder
 from gossamer.runs.folders import new_folder
+from gossamer.starters import begin
+from gossamer.util.whole_folder import recover
 from tests.kills import after_each_write, everything, remains_of, visible
 
 SMALL = ["--engine=numpy", "--set=experiment.rounds=1", "--set=experiment.nodes=5", "--set=train.local_steps=1"]
@@ -50,9 +50,9 @@ def test_a_project(name, here, monkeypatch):
         fleet_file.with_name("weights.npz").write_bytes(b"learned")
         return []
 
-    monkeypatch.setattr(_new, "learn_tables", learn)
-    monkeypatch.setattr("gossamer.runs._workflow.constraints", lambda packages: "")  # These two are slow.
-    monkeypatch.setattr("gossamer.runs._workflow._source", lambda: None)
+    monkeypatch.setattr(new, "learn_tables", learn)
+    monkeypatch.setattr("gossamer.runs.workflow.constraints", lambda packages: "")  # These two are slow.
+    monkeypatch.setattr("gossamer.runs.workflow._source", lambda: None)
     command = ["new", name, "--from=arduino"]
     project, wholes = here / name, []
     for _ in remains_of(succeeding(*command), here, every=16):

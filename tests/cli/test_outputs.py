@@ -13,13 +13,13 @@ import pytest
 import typer
 
 import gossamer as gs
-from gossamer._fitting.folder import claim
-from gossamer._util.outputs import remove_outputs
 from gossamer.cli import app, main
-from gossamer.fleet._traces.importing.output import check_output
-from gossamer.fleet._trial.try_folder import emptied
+from gossamer.fitting.folder import claim
+from gossamer.fleet.traces.importing.output import check_output
+from gossamer.fleet.trial.try_folder import emptied
 from gossamer.models import zoo
 from gossamer.record import Recorder, check_free, reserved
+from gossamer.util.outputs import remove_outputs
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 
@@ -72,13 +72,13 @@ SLOW = {"models speech --out"}  # It imports PyTorch.
 GUARDED_ELSEWHERE = {
     "study --out": "gossamer/runs/studying.py",
     "study --cache": "its files are named by their digests",
-    "fleet traces --out": "gossamer/fleet/_traces/importing/output.py",
+    "fleet traces --out": "gossamer/fleet/traces/importing/output.py",
     "fleet flash --out": "as fleet build --out",
     "fleet watch --out": "as run --out",
     "fleet watch --record": "as run --out",
     "emu coordinator --out": "as run --out",
     "emu coordinator --junit": "as run --junit",
-    "emu node --keep": "gossamer/twin_emu/_clusters/lone.py",
+    "emu node --keep": "gossamer/twin_emu/clusters/remote_nodes.py",
     "emu gateway --logs": "logs are only appended to",
     "emu renode --out": "the folder must be new",
     "experiment examples --out": "existing files stay",

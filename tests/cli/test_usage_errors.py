@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._study import load_study
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.hil import usb
+from gossamer.trials import load_study
 from tests.fakes import record_run
 from tests.messages import mentions
 

@@ -20,9 +20,9 @@ from unittest.mock import Mock
 
 import typer
 
-from gossamer import _pytest_plugin
+from gossamer import pytest_plugin
 from gossamer.cli import app
-from gossamer.cli._schemas import schemas
+from gossamer.cli.schemas import schemas
 from tests.compatibility.releases import ROOT, files_of
 from tests.project.sources import SOURCES
 
@@ -190,11 +190,11 @@ def _programs(files: Files) -> Iterator[Item]:
 
 def _pytest_names(files: Files) -> Iterator[Item]:
     parser = Mock()
-    _pytest_plugin.pytest_addoption(parser)
+    pytest_plugin.pytest_addoption(parser)
     options = {name for call in parser.getgroup.return_value.addoption.call_args_list for name in call.args}
     yield from (Item(name, name in options) for name in _shown(files, r"--gossamer-[a-z-]*[a-z]"))
     for fixture in _shown(files, r"def test_\w+\([^)]*?\b(gossamer_\w+)"):
-        yield Item(fixture, hasattr(_pytest_plugin, fixture))
+        yield Item(fixture, hasattr(pytest_plugin, fixture))
 
 
 # Commands

@@ -11,10 +11,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._results.corrections import CORRECTIONS, REVISION, Computed, corrections_since, named
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
-from gossamer.runs._recovering import weights_in_state
+from gossamer.results.corrections import CORRECTIONS, REVISION, Computed, corrections_since, named
+from gossamer.runs.recovering import weights_in_state
 from tests.compatibility.releases import run_released
 from tests.compatibility.test_stored import folder, needs, unpack  # noqa: F401
 from tests.messages import mentions

@@ -12,12 +12,12 @@ import pytest
 from pydantic import BaseModel
 
 import gossamer as gs
-from gossamer._study import load_study
 from gossamer.cli import main
 from gossamer.experiment import Experiment, load_experiment
-from gossamer.experiment._defaults import defaults
-from gossamer.experiment._unstated import unstated
+from gossamer.experiment.defaults import defaults
+from gossamer.experiment.unstated import unstated
 from gossamer.record import different_keys
+from gossamer.trials import load_study
 from tests.compatibility.releases import run_released
 from tests.compatibility.test_stored import folder, needs, unpack  # noqa: F401
 from tests.messages import mentions

@@ -11,14 +11,14 @@ import pytest
 
 from gossamer import twin_sim
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.replay.replay import replay
 from gossamer.record import read_run
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of
 from gossamer.spec.constants import Note
 from gossamer.spec.image import parse_image
-from gossamer.timing._rules import Rehearsal
+from gossamer.timing.rules import Rehearsal
 from tests.compatibility.releases import files_of, run_released
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensors import notes_of, write_fleet

@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image, data_key, scaling_of
-from gossamer.fleet._image.memory import board_parts, board_sizes
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image, data_key, scaling_of
+from gossamer.fleet.image.memory import board_parts, board_sizes
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.constants import Note
 from gossamer.spec.image import parse_image
 from tests.fleet.runtime.test_mixed_firmware import Mixed, build_released

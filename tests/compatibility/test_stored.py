@@ -14,13 +14,13 @@ import pytest
 
 import gossamer as gs
 from gossamer import models, native, toolchain
-from gossamer._util.keys import kept_key
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._sections import LinkBetween, LinkSection
 from gossamer.hil import usb
 from gossamer.record import read_run
+from gossamer.util.keys import kept_key
 from tests.messages import mentions
 
 STORED = Path(__file__).parents[1] / "stored"

@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.experiment._network import network
 from gossamer.experiment._sections import ModelSection, TrainSection
+from gossamer.experiment.model_layers import network
 from gossamer.spec.constants import Init
 from gossamer.spec.nn import F32, Network
 

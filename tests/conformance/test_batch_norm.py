@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.models._frameworks._returning import _returned
-from gossamer.models._frameworks.steps import BatchNorm, Held, Taken
+from gossamer.models.frameworks.returning import _returned
+from gossamer.models.frameworks.steps import BatchNorm, Held, Taken
 from gossamer.spec.nn import Shape
 from tests.conformance.test_branching_models import NORMALIZED, tables
 from tests.conformance.test_equal import assert_equal_everywhere

@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._inspection import host
-from gossamer.codegen._quantization.quantize import quantize_network
+from gossamer.codegen.inspection import host
 from gossamer.codegen.program import Settings, compile_graph
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.codegen.quantization.quantize import quantize_network
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.spec import nn
 from gossamer.spec.image import parse_image
 from gossamer.twin_emu import EmuPlace

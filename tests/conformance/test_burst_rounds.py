@@ -5,7 +5,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.errors import ExperimentError
-from gossamer.spec._burst_plan import RoundPlans, Turns
+from gossamer.spec.burst_plan import RoundPlans, Turns
 from tests.conformance.random_experiments import to_toml
 from tests.conformance.test_equal import assert_equal_everywhere, combination, prepare, run
 

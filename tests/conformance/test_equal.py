@@ -11,11 +11,11 @@ import numpy as np
 import pytest
 
 from gossamer import models, twin_sim
-from gossamer._results.comparison import Parting, compare
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.record import Recorder, Run, read_run
+from gossamer.results.comparison import Parting, compare
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream
 from tests.conformance.random_experiments import (

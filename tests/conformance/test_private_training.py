@@ -11,10 +11,10 @@ import pytest
 
 from gossamer.errors import GossamerError
 from gossamer.spec import nn
-from gossamer.spec._private import private_gradient
-from gossamer.spec._secret_draws import SecretDraws, key_stream
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import build_image, parse_image
+from gossamer.spec.private import private_gradient
+from gossamer.spec.secret_draws import SecretDraws, key_stream
 from gossamer.spec.settings import Settings
 from gossamer.twin_sim.samples import Samples
 from tests.conformance.random_experiments import POLICIES

@@ -10,16 +10,16 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError, GossamerError
-from gossamer.experiment._policies import GistPolicy
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.rules._scores import SCORES, ScoreSource
+from gossamer.experiment.policies import GistPolicy
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.rules.scores import SCORES, ScoreSource
 from gossamer.spec import nn
 from gossamer.spec.constants import GRADIENT_SCORES, Score
 from gossamer.spec.image import build_image
-from gossamer.spec.nn._samplewise import probe
+from gossamer.spec.nn.samplewise import probe
 from gossamer.spec.settings import Settings
-from gossamer.twin_sim._scoring import score_after_training
 from gossamer.twin_sim.samples import Samples
+from gossamer.twin_sim.scoring import score_after_training
 from tests.conformance.test_equal import assert_equal_everywhere, combination, prepare, run
 from tests.fleet.sensors import write_fleet
 from tests.torch_models import CNN, PERCEPTRON, loss_of

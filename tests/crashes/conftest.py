@@ -87,5 +87,5 @@ def application(chain, tmp_path_factory):
 @pytest.fixture
 def symbols_folder(tmp_path, monkeypatch):
     """Begin with no kept symbols, and leave the rest of the cache in place."""
-    monkeypatch.setattr("gossamer._crashes.symbols.cache_folder", lambda: tmp_path / "cache")
+    monkeypatch.setattr("gossamer.crashes.symbols.cache_folder", lambda: tmp_path / "cache")
     return tmp_path / "cache/symbols"

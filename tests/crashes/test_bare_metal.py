@@ -9,12 +9,12 @@ from xml.etree import ElementTree
 import pytest
 
 from gossamer import rules, toolchain
-from gossamer._crashes.symbols import Symbols
 from gossamer.cli import main
-from gossamer.cli._board_text import TextVoice
+from gossamer.cli.board_text import TextVoice
+from gossamer.crashes.symbols import Symbols
 from gossamer.hil import Port
 from gossamer.native import FIRMWARE
-from gossamer.toolchain import _build
+from gossamer.toolchain import build
 from tests.hil.usb_desk.runs import EXPERIMENT
 from tests.messages import mentions
 
@@ -99,7 +99,7 @@ def test_line_tables_change_no_byte_of_a_program(chain, tmp_path, monkeypatch):
         return b".debug_line" in elf.read_bytes(), (tmp_path / "bin").read_bytes()
 
     has_tables, program = loaded("with.elf")
-    monkeypatch.setattr(_build, "_LINE_TABLES", ())
+    monkeypatch.setattr(build, "_LINE_TABLES", ())
     assert has_tables and len(program) > 1000 and loaded("without.elf") == (False, program)
 
 

@@ -11,14 +11,15 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer._crashes.symbols import Symbols, keep_symbols
-from gossamer._results.logs import last_words
-from gossamer.cli import _hil, main
+from gossamer.cli import hil as hil_module
+from gossamer.cli import main
+from gossamer.crashes.symbols import Symbols, keep_symbols
 from gossamer.hil import Port
-from gossamer.hil._idf.program import read_program
-from gossamer.hil._last_words import crash_restarts
+from gossamer.hil.idf.program import read_program
+from gossamer.hil.last_words import crash_restarts
 from gossamer.hil.networked import NetworkedPlace
 from gossamer.link.lines import Line, NodeLog
+from gossamer.results.logs import last_words
 from tests.crashes.conftest import CALLS
 from tests.fleet.flashing import table_bytes
 from tests.hil.idf.conftest import mqtt_node as mqtt_node
@@ -109,8 +110,8 @@ def monitor(monkeypatch, capsys, tmp_path):
                 ours.setblocking(False)
                 yield Mock(ports=lambda: [Port("port0")], open=lambda port, reset: ours)
 
-        monkeypatch.setattr(_hil, "_bench", bench)
-        monkeypatch.setattr(_hil, "typed_lines", lambda: list)
+        monkeypatch.setattr(hil_module, "_bench", bench)
+        monkeypatch.setattr(hil_module, "typed_lines", lambda: list)
         capsys.readouterr()
         assert main(["board", "monitor", "--seconds", "0.1", *arguments]) == 0
         return [line for line in capsys.readouterr().out.splitlines() if "crash: " in line]

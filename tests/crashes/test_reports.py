@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._crashes import symbols
-from gossamer._crashes.explaining import CrashWatcher, explain
-from gossamer._crashes.reports import parse_line
-from gossamer._crashes.symbols import Call, Symbols, find_symbols, keep_symbols
+from gossamer.crashes import symbols
+from gossamer.crashes.explaining import CrashWatcher, explain
+from gossamer.crashes.reports import parse_line
+from gossamer.crashes.symbols import Call, Symbols, find_symbols, keep_symbols
 from tests.fleet.hardware.test_chip import CONSOLES
 from tests.messages import mentions
 

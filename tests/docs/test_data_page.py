@@ -15,8 +15,8 @@ from sklearn.datasets import load_iris
 
 from gossamer import models
 from gossamer.experiment import load_experiment
-from gossamer.experiment._data import FORMAT_OPTIONS, PARTITION_OPTIONS
 from gossamer.experiment._dump import dump
+from gossamer.experiment.data import FORMAT_OPTIONS, PARTITION_OPTIONS
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "experiments" / "data.md").read_text("utf-8")

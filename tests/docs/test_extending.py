@@ -20,8 +20,8 @@ import gossamer as gs
 from gossamer import native
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._trial.trial import TryRequest, try_boards
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.trial.trial import TryRequest, try_boards
 from tests.builds import unoptimizing_compiler
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import write_fleet
@@ -31,7 +31,7 @@ FOLDERS = ("gossamer", "codegen", "models", "twin_sim", "twin_emu", "hil", "firm
 
 # A front end that gives each channel's greatest deviation from its mean, up to a limit.
 FRONT_END = '''
-`gossamer/spec/_fronts/peak.py`:
+`gossamer/spec/fronts/peak.py`:
 
 ```python
 """The front end `peak`."""
@@ -42,7 +42,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.spec._fronts import F32, FrontEnd, remove_mean
+from gossamer.spec.fronts import F32, FrontEnd, remove_mean
 
 
 @dataclass(frozen=True)
@@ -109,11 +109,11 @@ const gs_front_t gs_front_end_peak = {peak_plan, peak_read};
 
 # A learner that learns nothing: it answers the second class if any feature reaches its option `level`.
 LEARNER = """
-`gossamer/spec/_learners/loud.py`:
+`gossamer/spec/learners/loud.py`:
 
 ```python
 from dataclasses import dataclass
-from gossamer.spec._learners import FleetLearner
+from gossamer.spec.learners import FleetLearner
 
 @dataclass(frozen=True)
 class Loud(FleetLearner):

@@ -15,18 +15,18 @@ from jsonschema import Draft7Validator
 
 import gossamer
 import gossamer.rules
-from gossamer._study import load_study
 from gossamer.cli import app, main
-from gossamer.cli._reference.__main__ import files
-from gossamer.cli._reference.c_api import c_api_page
-from gossamer.cli._reference.commands import commands_page
-from gossamer.cli._reference.repeats import Tables
-from gossamer.cli._schemas import _table
+from gossamer.cli.reference.__main__ import files
+from gossamer.cli.reference.c_api import c_api_page
+from gossamer.cli.reference.commands import commands_page
+from gossamer.cli.reference.repeats import Tables
+from gossamer.cli.schemas import _table
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._sections import LinkSection
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.trials import load_study
 
 ROOT = Path(__file__).parents[2]
 PAGES = ROOT / "docs" / "reference"

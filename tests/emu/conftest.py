@@ -15,8 +15,8 @@ from gossamer import toolchain
 from gossamer.errors import RunError
 from gossamer.native import FIRMWARE
 from gossamer.toolchain import Toolchain, ToolchainError
-from gossamer.twin_emu._clusters._manifest_image import CODE, write_code
-from gossamer.twin_emu._containers import _docker
+from gossamer.twin_emu.clusters.manifest_image import CODE, write_code
+from gossamer.twin_emu.containers import docker
 from gossamer.twin_emu.firmware import RUN_TIME
 from tests.emu import on_chip
 
@@ -54,7 +54,7 @@ def code_packed_once(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]
         shutil.copyfile(packed, path)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gossamer.twin_emu._clusters.manifest.write_code", copy_code)
+        patch.setattr("gossamer.twin_emu.clusters.manifest.write_code", copy_code)
         yield
 
 
@@ -63,7 +63,7 @@ def _fault() -> str:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", ResourceWarning)  # its library leaves sockets open where nobody answers
         try:
-            _docker.connect().close()
+            docker.connect().close()
         except RunError as error:
             return str(error)
         finally:

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.emit import emit
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import Array, Graph
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
-from gossamer.twin_emu._checks.inference import run_sources
+from gossamer.twin_emu.checks.inference import run_sources
 from tests.tflite.agree import describe
 from tests.tflite.single import random_inputs
 

@@ -15,7 +15,7 @@ import pytest
 from gossamer.hil import HilPlace
 from gossamer.link.line_place import LinePlace
 from gossamer.place import Row
-from gossamer.twin_emu._machines.virtual import VirtualBench
+from gossamer.twin_emu.machines.virtual import VirtualBench
 from gossamer.twin_emu.place import EmuPlace
 from tests.link.test_checkpoints import assert_resumes, job_of
 

@@ -24,11 +24,10 @@ import pytest
 import yaml
 
 from gossamer import models
-from gossamer._util.keys import KEY_FILE_VARIABLE, given_key
 from gossamer.cli import main
-from gossamer.cli._emu import ending_on_signals, parse_nodes, split_address
-from gossamer.cli._options import INTERRUPTED_EXIT
 from gossamer.cli._run import Ending, RunRequest
+from gossamer.cli.emu_commands import ending_on_signals, parse_nodes, split_address
+from gossamer.cli.options import INTERRUPTED_EXIT
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.link.lines import Line
@@ -36,9 +35,10 @@ from gossamer.link.ports import free_port
 from gossamer.record import different_keys, read_events
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, cobs_encode, pack_frame
-from gossamer.twin_emu._clusters import lone, manifest
-from gossamer.twin_emu._clusters.gateway import Door
-from gossamer.twin_emu._clusters.lone import run_nodes
+from gossamer.twin_emu.clusters import manifest, remote_nodes
+from gossamer.twin_emu.clusters.gateway import Door
+from gossamer.twin_emu.clusters.remote_nodes import run_nodes
+from gossamer.util.keys import KEY_FILE_VARIABLE, given_key
 from tests.conformance.random_experiments import RULES
 from tests.link.encrypted import record
 from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
@@ -125,10 +125,10 @@ def test_a_node_that_is_interrupted_while_it_saves_its_checkpoints_finishes_that
         done.append("saved")
 
     done = []
-    monkeypatch.setattr(lone, "save_slots", save_slots)
-    monkeypatch.setattr(lone, "address", lambda *_: 0)
-    monkeypatch.setattr(lone, "_read_word", lambda *_: 2)
-    node = lone._Node(0, 5, tmp_path, tmp_path, 256, b"", None, None)
+    monkeypatch.setattr(remote_nodes, "save_slots", save_slots)
+    monkeypatch.setattr(remote_nodes, "address", lambda *_: 0)
+    monkeypatch.setattr(remote_nodes, "_read_word", lambda *_: 2)
+    node = remote_nodes._Node(0, 5, tmp_path, tmp_path, 256, b"", None, None)
     node._emulator = SimpleNamespace(monitor=None, close=lambda: done.append("closed"))
     with pytest.raises(KeyboardInterrupt), ending_on_signals():
         node.stop()
@@ -144,7 +144,7 @@ def rounds(folder: Path) -> int:
 
 @pytest.mark.usefixtures("chain")
 def test_an_emulator_that_fails_ends_its_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossamer.twin_emu._machines.boot.MACHINE", ("-M", "no-such-board"))
+    monkeypatch.setattr("gossamer.twin_emu.machines.boot.MACHINE", ("-M", "no-such-board"))
     with socket.create_server(("127.0.0.1", 0)) as gateway:
         job = models.prepare(load_experiment(EXAMPLE, SMALL))
         assert run_nodes(job, [2], "127.0.0.1", gateway.getsockname()[1], KEY, tmp_path / "kept") == 1
@@ -442,7 +442,7 @@ def test_docker_accepts_it(written: tuple[str, Path]) -> None:
 
 def test_lines_of_nodes_elsewhere_close_quietly(tmp_path: Path) -> None:
     from gossamer.link.lines import NodeLog
-    from gossamer.twin_emu._clusters.gateway import Elsewhere
+    from gossamer.twin_emu.clusters.gateway import Elsewhere
 
     ours, theirs = socket.socketpair()
     line = Line(3, ours, Elsewhere(), NodeLog(tmp_path / "log"), 300)

@@ -21,13 +21,13 @@ from typing import Any
 import pytest
 import yaml
 
-from gossamer._results.comparison import compare
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.record import read_run
-from gossamer.toolchain._install import cache_folder
-from gossamer.twin_emu._clusters import manifest
-from gossamer.twin_emu._containers import _docker
+from gossamer.results.comparison import compare
+from gossamer.toolchain.installing import cache_folder
+from gossamer.twin_emu.clusters import manifest
+from gossamer.twin_emu.containers import docker as docker_module
 from tests.conformance.random_experiments import RULES
 from tests.emu.test_cluster import EXAMPLE, SETS, SMALL
 from tests.link.test_mqtt import MOSQUITTO, needs_mosquitto
@@ -59,7 +59,7 @@ PROJECT = Path(__file__).parents[2]
 
 @pytest.fixture
 def client() -> Iterator[Any]:
-    found = _docker.connect()
+    found = docker_module.connect()
     yield found
     found.close()
 

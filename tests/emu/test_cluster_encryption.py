@@ -7,14 +7,14 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 
-from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.errors import RunError
 from gossamer.link.cipher import LinkCipher
 from gossamer.link.ports import free_port
 from gossamer.link.remote_place import RemotePlace
 from gossamer.spec.wire import CobsStream
-from gossamer.twin_emu._clusters.encrypted_line import EncryptedLine
-from gossamer.twin_emu._clusters.gateway import Door, _let_in, _RemoteLines
+from gossamer.twin_emu.clusters.encrypted_line import EncryptedLine
+from gossamer.twin_emu.clusters.gateway import Door, _let_in, _RemoteLines
+from gossamer.util.keys import KEY_FILE_VARIABLE
 from tests.emu.test_cluster import hello, part
 from tests.link.eavesdropping import ROUNDS, assert_only_the_key_reveals, exposed, known_job, sent_in
 from tests.link.encrypted import data_of, record

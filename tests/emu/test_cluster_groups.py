@@ -8,14 +8,14 @@ import yaml
 
 from gossamer import models
 from gossamer.cli import main
-from gossamer.cli._emu import parse_nodes
+from gossamer.cli.emu_commands import parse_nodes
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.link.lines import Line, NodeLog
 from gossamer.twin_emu import EmuPlace
-from gossamer.twin_emu._clusters import manifest
-from gossamer.twin_emu._clusters._manifest_needs import Needs
-from gossamer.twin_emu._clusters.gateway import Door, Elsewhere, _RemoteLines
+from gossamer.twin_emu.clusters import manifest
+from gossamer.twin_emu.clusters.gateway import Door, Elsewhere, _RemoteLines
+from gossamer.twin_emu.clusters.manifest_needs import Needs
 from tests.emu.supervised import STARTER, Supervised
 from tests.emu.test_cluster import KEY, KINDS, hello
 from tests.link.encrypted import record
@@ -126,7 +126,8 @@ def test_emulated_nodes_have_the_loops_of_boards_unless_their_clock_counts(tmp_p
 @pytest.mark.usefixtures("chain")
 def test_parts_raise_their_file_limit_and_a_killed_process_has_saved_recent_checkpoints(tmp_path):
     cluster = Supervised(tmp_path, "time.checkpoint_every=8")
-    often = "from gossamer.twin_emu._clusters import lone; lone._SAVE_EVERY_S = 0; from gossamer.cli import main"
+    often = "from gossamer.twin_emu.clusters import remote_nodes; remote_nodes._SAVE_EVERY_S = 0"
+    often += "; from gossamer.cli import main"
     cluster.commands["node0"][1:3] = ["-c", f"{often}; import sys; sys.exit(main(sys.argv[1:]))"]
     for part in ("gateway", "node0"):
         cluster.commands[part][:0] = ["prlimit", "--nofile=12:"]

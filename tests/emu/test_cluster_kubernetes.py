@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from gossamer.experiment import load_experiment
-from gossamer.twin_emu._clusters import manifest
+from gossamer.twin_emu.clusters import manifest
 from tests.emu.kubernetes_server import Server, kubernetes
 from tests.emu.test_cluster import EXAMPLE, SMALL
 

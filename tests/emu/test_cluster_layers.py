@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from gossamer.native import FIRMWARE
-from gossamer.twin_emu._clusters import _manifest_image
-from gossamer.twin_emu._clusters._manifest_image import dockerfile, ignored_files, write_installer
+from gossamer.twin_emu.clusters import manifest_image
+from gossamer.twin_emu.clusters.manifest_image import dockerfile, ignored_files, write_installer
 
 
 def test_the_installer_runs_before_the_code_and_without_it(tmp_path: Path) -> None:
@@ -37,12 +37,12 @@ def test_only_a_changed_installer_gives_other_bytes(tmp_path: Path, monkeypatch:
         return (tmp_path / "installer.tar").read_bytes()
 
     first, code = packed(), tmp_path / "gossamer"
-    for folder in "toolchain", "spec", "_system", "_util":
+    for folder in "toolchain", "spec", "system", "util":
         shutil.copytree(FIRMWARE.parent / "gossamer" / folder, code / folder, copy_function=shutil.copyfile)
     shutil.copyfile(FIRMWARE.parent / "gossamer/errors.py", code / "errors.py")
-    monkeypatch.setattr(_manifest_image, "FIRMWARE", tmp_path / "firmware")
-    for name in "__init__.py", "spec/constants.py", "toolchain/_build.py":
+    monkeypatch.setattr(manifest_image, "FIRMWARE", tmp_path / "firmware")
+    for name in "__init__.py", "spec/constants.py", "toolchain/build.py":
         (code / name).write_text("# the next version\n")
     assert packed() == first
-    (code / "toolchain/_install.py").write_text("# another recipe\n")
+    (code / "toolchain/installing.py").write_text("# another recipe\n")
     assert packed() != first

@@ -13,9 +13,8 @@ import yaml
 
 import gossamer as gs
 from gossamer import models
-from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.cli import main
-from gossamer.cli._cluster_parts import folder_for, note_code
+from gossamer.cli.cluster_parts import folder_for, note_code
 from gossamer.experiment import load_experiment
 from gossamer.link.dialogue import Dialogue, Patience
 from gossamer.link.ports import free_port
@@ -24,7 +23,8 @@ from gossamer.spec.constants import COORDINATOR, NONCE_BYTES, MessageType
 from gossamer.spec.messages import Failure, Hello
 from gossamer.spec.settings import Settings
 from gossamer.spec.wire import CobsStream, Frame, pack_frame, parse_frame
-from gossamer.twin_emu._clusters import manifest
+from gossamer.twin_emu.clusters import manifest
+from gossamer.util.keys import KEY_FILE_VARIABLE
 from tests.emu.supervised import STARTER
 from tests.emu.test_cluster import KEY, part
 from tests.link.encrypted import data_of
@@ -132,7 +132,7 @@ def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, mo
     with tarfile.open(folder / "code.tar.gz") as archive:
         archive.extractall(tmp_path / "image", filter="data")
     with monkeypatch.context() as image:
-        image.setattr("gossamer.twin_emu._clusters._manifest_image.FIRMWARE", tmp_path / "image/firmware")
+        image.setattr("gossamer.twin_emu.clusters.manifest_image.FIRMWARE", tmp_path / "image/firmware")
         assert f"--code={manifest.code_digest.__wrapped__()}" == code
         (tmp_path / "image/firmware/node/gs_node.c").write_text("")
         assert f"--code={manifest.code_digest.__wrapped__()}" != code

@@ -25,7 +25,8 @@ from gossamer.errors import NodeLostError, RunError
 from gossamer.job import Job
 from gossamer.toolchain import find_emulator
 from gossamer.twin_emu import EmuPlace
-from gossamer.twin_emu._containers import _container_image, _docker, containers
+from gossamer.twin_emu.containers import container_image, containers
+from gossamer.twin_emu.containers import docker as docker_module
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.emu.test_place import all_rounds, short
 from tests.messages import mentions
@@ -41,14 +42,14 @@ pytestmark = [
 
 @pytest.fixture
 def client() -> Iterator[Any]:
-    found = _docker.connect()
+    found = docker_module.connect()
     yield found
     found.close()
 
 
 def ours(client: Any, owner: str | None = None) -> list[Any]:
     """Find the containers of this process, or of another: others may use the daemon as well."""
-    filters = {"label": f"{_docker.OWNER_LABEL}={owner or _docker.owner(os.getpid())}"}
+    filters = {"label": f"{docker_module.OWNER_LABEL}={owner or docker_module.owner(os.getpid())}"}
     found: list[Any] = client.containers.list(all=True, filters=filters, ignore_removed=True)
     return found
 
@@ -148,7 +149,7 @@ def test_more_processors_than_there_are_is_refused_in_dockers_words(tmp_path: Pa
 
 
 def test_what_an_emulator_complains_of_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossamer.twin_emu._machines.boot.MACHINE", ("-M", "no-such-board"))
+    monkeypatch.setattr("gossamer.twin_emu.machines.boot.MACHINE", ("-M", "no-such-board"))
     with pytest.raises(NodeLostError, match=r"node \d: .*status 1: .*no-such-board"):
         with EmuPlace(job_of(tmp_path), tmp_path) as place:
             place.start(0)
@@ -164,7 +165,7 @@ def test_a_node_that_cannot_be_started_again_is_lost_and_the_others_go_on(
         place.start(0)
         place.round(0)
         next(c for c in ours(client) if c.labels[containers.NODE_LABEL] == "2").kill()  # what has ended is not paused
-        monkeypatch.setattr("gossamer.twin_emu._machines.boot.MACHINE", ("-M", "no-such-board"))
+        monkeypatch.setattr("gossamer.twin_emu.machines.boot.MACHINE", ("-M", "no-such-board"))
         assert [row["present"] for row in place.round(1)] == [True, False, False, True]
     lost = {node: more["why"] for kind, more in told if kind == "lost" for node in more["nodes"]}
     assert "no-such-board" in lost[1]
@@ -174,7 +175,7 @@ def test_another_image_can_be_named(tmp_path: Path, client: Any) -> None:
     other = "gossamer-test/elsewhere:1"
     with pytest.raises(RunError, match=f"emu.image = {other}: Docker has no such image"):
         containers.check(other)
-    client.images.get(_container_image.ensure_image(client, None)).tag(other)
+    client.images.get(container_image.ensure_image(client, None)).tag(other)
     try:
         containers.check(other)
     finally:
@@ -182,8 +183,8 @@ def test_another_image_can_be_named(tmp_path: Path, client: Any) -> None:
 
 
 def test_the_image_holds_the_emulator_and_its_libraries_only(client: Any) -> None:
-    name = _container_image.ensure_image(client, None)
-    assert _container_image.ensure_image(client, None) == name
+    name = container_image.ensure_image(client, None)
+    assert container_image.ensure_image(client, None) == name
     assert 30 << 20 < client.images.get(name).attrs["Size"] < 80 << 20
     said = client.containers.run(name, ["--version"], network_mode="none", read_only=True, remove=True)
     assert said == subprocess.run([find_emulator(), "--version"], capture_output=True, check=True).stdout
@@ -224,7 +225,7 @@ def killed_at_the_end(folder: Path, how: str) -> Iterator[str]:
         assert run_.stdin is not None and run_.stdout is not None
         try:
             assert run_.stdout.readline() == "up\n"
-            yield _docker.owner(run_.pid)
+            yield docker_module.owner(run_.pid)
             run_.stdin.write("\n")
             run_.stdin.flush()
             assert run_.wait() == -signal.SIGKILL
@@ -244,30 +245,30 @@ def test_containers_end_with_us_however_that_is(tmp_path: Path, client: Any) -> 
 
 
 def test_the_next_run_removes_what_dead_ones_left_and_nothing_else(tmp_path: Path, client: Any) -> None:
-    machine, me = _docker.machine(), _docker.owner(os.getpid())
+    machine, me = docker_module.machine(), docker_module.owner(os.getpid())
     boot = machine.split("/")[0]
     labels = [
         {},
         {"mine": "yes"},
         {containers.NODE_LABEL: "3"},
-        {_docker.OWNER_LABEL: "alice"},
-        {_docker.OWNER_LABEL: me},
-        {_docker.OWNER_LABEL: f"{boot}/1 4194305 5"},  # of a space of processes that we do not see into
-        {_docker.OWNER_LABEL: f"0-1/{machine.split('/')[1]} 4194305 5"},  # of another machine
+        {docker_module.OWNER_LABEL: "alice"},
+        {docker_module.OWNER_LABEL: me},
+        {docker_module.OWNER_LABEL: f"{boot}/1 4194305 5"},  # of a space of processes that we do not see into
+        {docker_module.OWNER_LABEL: f"0-1/{machine.split('/')[1]} 4194305 5"},  # of another machine
     ]
-    image = _container_image.ensure_image(client, None)
+    image = container_image.ensure_image(client, None)
     wait = ["-M", "none", "-display", "none", "-S"]
     others = [client.containers.run(image, wait, labels=one, network_mode="none", detach=True) for one in labels]
     try:
         with EmuPlace(job_of(tmp_path, nodes=2), tmp_path) as place:
             place.start(0)
-            _docker.sweep(client)
+            docker_module.sweep(client)
             with killed_at_the_end(tmp_path / "killed", "unguarded") as owner:
-                assert _docker.sweep(client) == []  # all live
+                assert docker_module.sweep(client) == []  # all live
                 names, left = [container.name for container in ours(client, owner)], folders(client, owner)
                 assert len(names) == 2
-            assert sorted(_docker.sweep(client)) == sorted(names)
-            assert _docker.sweep(client) == []
+            assert sorted(docker_module.sweep(client)) == sorted(names)
+            assert docker_module.sweep(client) == []
             assert not any(folder.exists() for folder in left)
             place.round(0)
         assert all(client.containers.get(other.id).status == "running" for other in others)
@@ -277,16 +278,16 @@ def test_the_next_run_removes_what_dead_ones_left_and_nothing_else(tmp_path: Pat
 
 
 def test_a_process_with_a_dead_ones_number_is_not_taken_for_it(client: Any) -> None:
-    image = _container_image.ensure_image(client, None)
-    older = _docker.owner(os.getpid()).rsplit(" ", 1)[0] + " 1"
-    container = client.containers.create(image, labels={_docker.OWNER_LABEL: older}, network_mode="none")
-    assert _docker.sweep(client) == [container.name]
+    image = container_image.ensure_image(client, None)
+    older = docker_module.owner(os.getpid()).rsplit(" ", 1)[0] + " 1"
+    container = client.containers.create(image, labels={docker_module.OWNER_LABEL: older}, network_mode="none")
+    assert docker_module.sweep(client) == [container.name]
 
 
 def test_the_clean_command_tells_what_it_removed(
     tmp_path: Path, client: Any, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(_container_image, "LABEL", "gossamer.test=1")  # whoever's daemon it is keeps their images
+    monkeypatch.setattr(container_image, "LABEL", "gossamer.test=1")  # whoever's daemon it is keeps their images
     empty = io.BytesIO()
     tarfile.open(fileobj=empty, mode="w").close()
     client.api.import_image_from_data(

@@ -23,8 +23,8 @@ from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import predict
 from gossamer.timing.calibration import BASE, HELD_OUT
 from gossamer.twin_emu import EmuPlace
-from gossamer.twin_emu._checks.counting import count_phases
-from gossamer.twin_emu._machines.virtual import VirtualBench
+from gossamer.twin_emu.checks.counting import count_phases
+from gossamer.twin_emu.machines.virtual import VirtualBench
 from tests.conformance.test_equal import first_difference, run
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
-from gossamer._util.selftest import judge
 from gossamer.native import core_sources
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.toolchain import SELFTEST, Image, ToolchainError
-from gossamer.twin_emu._cycles import DEFAULT, IN_RAM, Board, Counts, link, run
-from gossamer.twin_emu._cycles.chip import MODEL
+from gossamer.twin_emu.cycles import DEFAULT, IN_RAM, Board, Counts, link, run
+from gossamer.twin_emu.cycles.chip import MODEL
+from gossamer.util.selftest import judge
 from tests.emu.conftest import BARE, PORT
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]

@@ -16,7 +16,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.twin_emu._containers import _container_image, _docker
+from gossamer.twin_emu.containers import container_image, docker
 
 pytest.importorskip("docker", reason="Docker's Python package is missing: pip install -e '.[emu]'")
 # Docker's package leaves a socket open where no daemon answers.
@@ -28,7 +28,7 @@ class Daemon(BaseHTTPRequestHandler):
 
     def do_GET(self):
         path = re.sub(r"^/v[\d.]+|\?.*", "", self.path)
-        labels = {_docker.OWNER_LABEL: f"{_docker.machine()} 4194305 5"}
+        labels = {docker.OWNER_LABEL: f"{docker.machine()} 4194305 5"}
         answers = {
             "/version": {"ApiVersion": "1.41"},
             "/_ping": "OK",
@@ -99,7 +99,7 @@ def test_the_address_of_a_context_is_checked_used_and_named(server, tmp_path, mo
 
     with socketserver.TCPServer(("127.0.0.1", 0), Daemon) as remote:
         address = f"tcp://127.0.0.1:{remote.server_address[1]}"
-        monkeypatch.setattr(_docker, "_API_TIMEOUT_S", 1)
+        monkeypatch.setattr(docker, "_API_TIMEOUT_S", 1)
         add_context(tmp_path, "remote", address)
         code, said = clean()
     assert code == 2 and address in said and "Unix socket" in said and "docker context use default" in said
@@ -149,8 +149,8 @@ def test_a_failed_listing_is_reported_in_the_daemons_words(kind, server, monkeyp
 def test_a_failed_import_is_reported_in_the_daemons_words(server, tmp_path, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", server.url)
     (tmp_path / "loader").write_bytes(b"ELF")
-    monkeypatch.setattr(_container_image, "find_emulator", lambda: "qemu")
-    monkeypatch.setattr(_container_image, "_files", lambda _: [("/lib/ld-linux.so", tmp_path / "loader")])
-    with closing(_docker.connect()) as client, pytest.raises(RunError, match=r"emulator:\w+: no space left") as error:
-        _container_image.ensure_image(client, None)
+    monkeypatch.setattr(container_image, "find_emulator", lambda: "qemu")
+    monkeypatch.setattr(container_image, "_files", lambda _: [("/lib/ld-linux.so", tmp_path / "loader")])
+    with closing(docker.connect()) as client, pytest.raises(RunError, match=r"emulator:\w+: no space left") as error:
+        container_image.ensure_image(client, None)
     assert "http" not in str(error.value)

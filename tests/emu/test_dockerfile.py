@@ -9,16 +9,16 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.twin_emu._clusters import _manifest_image
+from gossamer.twin_emu.clusters import manifest_image
 from tests.conformance.random_experiments import RULES
 
 
 def test_its_programs_install_the_toolchain_and_build_the_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     install, node_image, prebuild = Mock(), Mock(), Mock()
-    monkeypatch.setattr("gossamer.toolchain._install.install", install)
-    monkeypatch.setattr(_manifest_image, "node_image", node_image)
-    monkeypatch.setattr(_manifest_image, "prebuild", prebuild)
-    text = _manifest_image.dockerfile(has_data=True, rules=["", f"{RULES / 'patient.py'}:Patient"])
+    monkeypatch.setattr("gossamer.toolchain.installing.install", install)
+    monkeypatch.setattr(manifest_image, "node_image", node_image)
+    monkeypatch.setattr(manifest_image, "prebuild", prebuild)
+    text = manifest_image.dockerfile(has_data=True, rules=["", f"{RULES / 'patient.py'}:Patient"])
 
     for command in re.findall(r"python -c (.*) \\$", text, re.MULTILINE):
         program, *arguments = shlex.split(command)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.hil import HilPlace
-from gossamer.twin_emu._machines.virtual import VirtualBench
+from gossamer.twin_emu.machines.virtual import VirtualBench
 from tests.conformance.test_empty_nodes import CASES, with_empty_nodes
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.emu.test_place import all_rounds, started

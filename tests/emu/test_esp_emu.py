@@ -22,9 +22,9 @@ from gossamer.link.ports import free_port, is_taken
 from gossamer.place import Place
 from gossamer.runs.places import open_place
 from gossamer.toolchain import Toolchain, ToolchainError
-from gossamer.twin_emu._checks.selftest import on_qemu
-from gossamer.twin_emu._machines import _esp_emu_chip
-from gossamer.twin_emu._machines.esp_emu import EspEmuPlace
+from gossamer.twin_emu.checks.selftest import on_qemu
+from gossamer.twin_emu.machines import esp_emu_chip
+from gossamer.twin_emu.machines.esp_emu import EspEmuPlace
 from gossamer.twin_sim.host import node_program
 from tests.emu import esp_emu_stand_in
 from tests.hil.measure_here import build_measure
@@ -114,7 +114,7 @@ def test_a_port_that_was_taken_meanwhile_is_not_used(
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
         taken = [other.getsockname()[1]]
-        monkeypatch.setattr(_esp_emu_chip, "free_port", lambda: taken.pop() if taken else free_port())
+        monkeypatch.setattr(esp_emu_chip, "free_port", lambda: taken.pop() if taken else free_port())
         with EspEmuPlace(small_job(tmp_path, emu=ESP32S3), tmp_path / "emu") as place:
             assert place.start(0) == 0 and not taken
             ports = [chip._control for chip in place._chips.values()]
@@ -179,7 +179,7 @@ def test_the_check_of_boards_runs_there(
     """On a chip whose clock does not reach 240 MHz."""
     monkeypatch.setattr("gossamer.hil.check.CUTS", 2)
     said, measure, images = tmp_path / "said", build_measure(tmp_path), write_programs(tmp_path)
-    monkeypatch.setattr("gossamer.twin_emu._checks.board_check.write_programs", lambda folder: images)
+    monkeypatch.setattr("gossamer.twin_emu.checks.board_check.write_programs", lambda folder: images)
     said.write_text(on_qemu())
     programs = [(path, ["/bin/cat", said, "-"], {}) for path in images.tests.values()]
     for mhz, khz in ((240, 80002), (160, 160001)):

@@ -13,7 +13,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.place import Place
 from gossamer.toolchain import Toolchain, ToolchainError
-from gossamer.twin_emu._machines.espressif import EspressifPlace
+from gossamer.twin_emu.machines.espressif import EspressifPlace
 from gossamer.twin_sim.host import node_program
 from tests.link_fakes import small_job
 from tests.messages import mentions

@@ -17,8 +17,8 @@ from gossamer.codegen.forests.splits import Input
 from gossamer.codegen.program import Target
 from gossamer.native import FIRMWARE, shared_object
 from gossamer.toolchain import Toolchain
-from gossamer.twin_emu._checks.forest_check import check_on_chip, run_on_chip
-from gossamer.twin_emu._checks.inference import run_sources
+from gossamer.twin_emu.checks.forest_check import check_on_chip, run_on_chip
+from gossamer.twin_emu.checks.inference import run_sources
 
 pytestmark = pytest.mark.long
 
@@ -33,7 +33,7 @@ def test_same_as_here(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     found = check_on_chip(program, x)
     assert found.equal and "instructions" in found.lines[1]
     monkeypatch.setattr(
-        "gossamer.twin_emu._checks.forest_check.run_forest", lambda *_: Answers(np.zeros(0), 2 - model.predict(x))
+        "gossamer.twin_emu.checks.forest_check.run_forest", lambda *_: Answers(np.zeros(0), 2 - model.predict(x))
     )
     assert not check_on_chip(program, x).equal
 

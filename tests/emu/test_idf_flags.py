@@ -8,8 +8,8 @@ import pytest
 
 from gossamer.cli._check import prepare
 from gossamer.timing.calibration import BASE
-from gossamer.twin_emu._cycles import IN_RAM, link, run
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.twin_emu.cycles import IN_RAM, link, run
+from gossamer.twin_emu.cycles.training import time_training
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("chain")]
 

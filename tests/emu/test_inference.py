@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.codegen.program import Settings, Target
 from gossamer.models import zoo
-from gossamer.twin_emu._checks.inference import run_model
+from gossamer.twin_emu.checks.inference import run_model
 from tests.messages import mentions
 from tests.tflite.single import quantized
 from tests.tflite.test_variables import window

@@ -12,8 +12,8 @@ import pytest
 
 from gossamer import toolchain
 from gossamer.cli import main
-from gossamer.toolchain import Toolchain, ToolchainError, _debian, _install, find_emulator
-from gossamer.twin_emu._containers import _container_image
+from gossamer.toolchain import Toolchain, ToolchainError, debian, find_emulator, installing
+from gossamer.twin_emu.containers import container_image
 
 needs_apt = pytest.mark.skipif(shutil.which("apt-get") is None, reason="apt-get is missing")
 
@@ -22,7 +22,7 @@ needs_apt = pytest.mark.skipif(shutil.which("apt-get") is None, reason="apt-get 
 def cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Let an empty folder be where the tools are kept."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    return _install.cache_folder()
+    return installing.cache_folder()
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     lines = [f'Dir::State "{tmp_path}"', f'Dir::Cache "{tmp_path}"', f'Dir::Etc::sourcelist "{tmp_path}/sources.list"']
     (tmp_path / "apt.conf").write_text("".join(f"{line};\n" for line in [*lines, 'Dir::Etc::sourceparts "/dev/null"']))
     monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
-    monkeypatch.delenv(_debian.MIRROR_VARIABLE, raising=False)
+    monkeypatch.delenv(debian.MIRROR_VARIABLE, raising=False)
     return tmp_path / "sources.list"
 
 
@@ -44,13 +44,13 @@ def loaded(cat: Path) -> set[Path]:
 def test_a_launcher_starts_its_program_with_the_libraries_beside_it(tmp_path: Path) -> None:
     folder = tmp_path / "Zoë's tools"  # as a home may be named
     cat, unpacked = folder / "usr/bin/cat", folder / "all/usr/lib/any-linux-gnu"
-    for path in (cat.parent, unpacked, *(folder / name for name in _install._TREES)):
+    for path in (cat.parent, unpacked, *(folder / name for name in installing._TREES)):
         path.mkdir(parents=True)
     shutil.copy("/bin/cat", cat)
     for path in loaded(cat):
         shutil.copy(path, unpacked)
-    _install._copy_libraries(folder / "all", folder)
-    _install._add_launchers(folder)
+    installing._copy_libraries(folder / "all", folder)
+    installing._add_launchers(folder)
     moved = folder.rename(tmp_path / "moved tools")
     link = tmp_path / "cat"
     link.symlink_to(moved / "usr/bin/cat")
@@ -70,7 +70,7 @@ def test_every_installed_program_starts(chain: Toolchain) -> None:
     """Those that are not position independent, too: gcc, and cc1 and collect2, which it starts."""
     if chain.source is not toolchain.Source.CACHE:
         pytest.skip(f"the compiler is of source {chain.source.value}")
-    programs = list(_install.cache_folder().rglob(f"*{_install._PROGRAM}"))
+    programs = list(installing.cache_folder().rglob(f"*{installing._PROGRAM}"))
     assert {"cc1", "collect2", "as", "qemu-system-xtensa"} <= {path.stem for path in programs}
     for path in programs:
         done = subprocess.run([path.with_suffix(""), "--version"], stdin=subprocess.DEVNULL, capture_output=True)
@@ -79,14 +79,14 @@ def test_every_installed_program_starts(chain: Toolchain) -> None:
 
 @pytest.mark.long
 def test_an_emulators_image_has_the_program_not_its_launcher(chain: Toolchain) -> None:
-    files = dict(_container_image._files(Path(find_emulator())))
-    assert files[_container_image.QEMU].read_bytes()[:4] == b"\x7fELF"
+    files = dict(container_image._files(Path(find_emulator())))
+    assert files[container_image.QEMU].read_bytes()[:4] == b"\x7fELF"
 
 
 @needs_apt
 def test_an_apt_that_never_updated_names_its_mirror(sources: Path) -> None:
     sources.write_text("deb http://mirror.example/debian stable main\n")
-    assert _debian.chosen_mirror() == "http://mirror.example/debian"
+    assert debian.chosen_mirror() == "http://mirror.example/debian"
 
 
 def publish(repository: Path, name: str, file: str, text: str) -> None:
@@ -117,8 +117,8 @@ def test_another_distributions_apt_tells_of_debian(
     info = "Suite: stable\nRepositoryType: deb\nBaseURI: https://archive.example/debian/\nMirrorsFile: Debian.mirrors\n"
     publish(repository, "python-apt-common", f"usr/share/python-apt/templates/{file}", info)
     sources.write_text(f"deb [trusted=yes] file:{repository} ./\n")
-    monkeypatch.setattr(_debian, "_SYSTEM", tmp_path / "no keys here")
-    keyring, mirror = _debian._keyring_and_mirror(tmp_path / "Zoë's state")
+    monkeypatch.setattr(debian, "_SYSTEM", tmp_path / "no keys here")
+    keyring, mirror = debian._keyring_and_mirror(tmp_path / "Zoë's state")
     assert (keyring.read_text(), mirror) == ("keys", "http://archive.example/debian")
 
 
@@ -127,9 +127,9 @@ def test_an_apt_that_knows_nothing_of_debian_is_told_both_steps(
     tmp_path: Path, sources: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sources.write_text("")
-    monkeypatch.setattr(_debian, "_SYSTEM", tmp_path)
+    monkeypatch.setattr(debian, "_SYSTEM", tmp_path)
     with pytest.raises(ToolchainError, match="set GOSSAMER_DEBIAN_MIRROR.*apt-get install debian-archive-keyring"):
-        _debian._keyring_and_mirror(tmp_path / "state")
+        debian._keyring_and_mirror(tmp_path / "state")
 
 
 @pytest.mark.long
@@ -145,11 +145,11 @@ def test_without_a_network_the_mend_is_said(
 
 
 def test_without_room_nothing_begins(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_install, "_require_programs", lambda: None)
-    monkeypatch.setattr(_install, "_NEEDED_MB", 1 << 40)
+    monkeypatch.setattr(installing, "_require_programs", lambda: None)
+    monkeypatch.setattr(installing, "_NEEDED_MB", 1 << 40)
     with pytest.raises(ToolchainError, match="MB are free.*XDG_CACHE_HOME"):
         toolchain.install()
-    assert [path.name for path in cache.parent.iterdir()] == [f"{_install.SUITE}.lock"]
+    assert [path.name for path in cache.parent.iterdir()] == [f"{installing.SUITE}.lock"]
 
 
 def test_what_an_older_version_left_is_named(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -165,16 +165,16 @@ def test_of_two_installations_at_once_one_does_it(cache: Path, monkeypatch: pyte
 
     def unpack(archives: list[Path], folder: Path) -> None:
         done.append(folder)
-        for name in (*_install._PROGRAMS, _install._ADDR2LINE):
+        for name in (*installing._PROGRAMS, installing._ADDR2LINE):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).touch()
 
     for name in ("_require_programs", "_check_versions", "_add_launchers", "_try"):
-        monkeypatch.setattr(_install, name, lambda *given: None)
-    monkeypatch.setattr(_install, "download", lambda suite, packages, state: [])
-    monkeypatch.setattr(_install, "_unpack", unpack)
-    half_written = cache.parent / f".{_install.SUITE}" / "usr"  # by one that was ended
+        monkeypatch.setattr(installing, name, lambda *given: None)
+    monkeypatch.setattr(installing, "download", lambda suite, packages, state: [])
+    monkeypatch.setattr(installing, "_unpack", unpack)
+    half_written = cache.parent / f".{installing.SUITE}" / "usr"  # by one that was ended
     half_written.mkdir(parents=True)
     with ThreadPoolExecutor(2) as pool:
         assert list(pool.map(lambda _: toolchain.install(), range(2))) == [cache, cache]
-    assert len(done) == 1 and _install.is_installed() and not half_written.exists()
+    assert len(done) == 1 and installing.is_installed() and not half_written.exists()

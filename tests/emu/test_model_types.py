@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Graph, Tensor
 from gossamer.codegen.program import Settings, Target
-from gossamer.twin_emu._checks.model_check import check_on_chip
+from gossamer.twin_emu.checks.model_check import check_on_chip
 from tests.tflite.reals import small_net
 from tests.tflite.signals import front_end
 from tests.tflite.single import int8, one_operator, quantized

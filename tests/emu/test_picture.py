@@ -10,14 +10,14 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._camera.text import camera_of
-from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen.camera.text import camera_of
+from gossamer.codegen.formats.read import parse_model
 from gossamer.codegen.ir import DType
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.native import CHECKED, FIRMWARE, executable
 from gossamer.toolchain import Toolchain
-from gossamer.twin_emu._cycles import DEFAULT, link, run
-from gossamer.twin_emu._cycles.frame import Source, time_frames
+from gossamer.twin_emu.cycles import DEFAULT, link, run
+from gossamer.twin_emu.cycles.frame import Source, time_frames
 from tests.compatibility.releases import archive_of
 from tests.tflite.operators import typed
 from tests.tflite.test_camera import model

@@ -12,17 +12,17 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import FusedOptions, ModelError, Operator, Padding, PoolOptions, SoftmaxOptions
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
 from gossamer.errors import GossamerError
 from gossamer.native import FIRMWARE
-from gossamer.twin_emu._checks.inference import run_model
-from gossamer.twin_emu._cycles import DEFAULT, Board, job
-from gossamer.twin_emu._cycles.models import time_job
-from gossamer.twin_emu._cycles.report import report
-from gossamer.twin_emu._cycles.sdkconfig import read_board
+from gossamer.twin_emu.checks.inference import run_model
+from gossamer.twin_emu.cycles import DEFAULT, Board, job
+from gossamer.twin_emu.cycles.models import time_job
+from gossamer.twin_emu.cycles.report import report
+from gossamer.twin_emu.cycles.sdkconfig import read_board
 from tests.messages import mentions
 from tests.tflite.chains import Chain, streaming_weights
 from tests.tflite.single import int8, of_operators, random_inputs

@@ -124,7 +124,7 @@ def program(path: Path, text: str) -> Path:
 def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Have no Renode and no conda; return a folder on PATH."""
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:/usr/bin:/bin")
-    monkeypatch.setattr("gossamer.toolchain._find._renode_home", lambda: tmp_path / "home")
+    monkeypatch.setattr("gossamer.toolchain.finding._renode_home", lambda: tmp_path / "home")
     monkeypatch.delenv("CONDA_PREFIX", raising=False)
     return tmp_path / "bin"
 

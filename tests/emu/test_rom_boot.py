@@ -6,7 +6,6 @@ from functools import partial
 import pytest
 
 from gossamer import twin_sim
-from gossamer._util.selftest import judge
 from gossamer.hil import Port
 from gossamer.hil.bench import Contents
 from gossamer.hil.flash import flash_board, flash_boards
@@ -15,6 +14,7 @@ from gossamer.link import Coordinator, Patience
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import CobsStream, cobs_encode, fragment_message, pack_frame
 from gossamer.toolchain import esp32s3
+from gossamer.util.selftest import judge
 from tests.emu.rom_chip import boot
 from tests.hil.rom import Rom
 from tests.link_fakes import KEY, FakeLine, FakeNode, small_job

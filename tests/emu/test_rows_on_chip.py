@@ -8,12 +8,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen._esp32s3.cores import Split
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._rows.strips import Strip
+from gossamer.codegen.esp32s3.cores import Split
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
-from gossamer.twin_emu._cycles import DEFAULT, time_model
+from gossamer.codegen.rows.strips import Strip
+from gossamer.twin_emu.cycles import DEFAULT, time_model
 from tests.emu.on_chip import run_together
 from tests.tflite.cameras import camera_net, inverted_residuals, limited
 from tests.tflite.single import random_inputs

@@ -10,7 +10,7 @@ from gossamer.errors import GossamerError
 from gossamer.hil.place import HilPlace
 from gossamer.twin_emu import EmuPlace
 from gossamer.twin_emu import place as emu_place
-from gossamer.twin_emu._machines.virtual import VirtualBench
+from gossamer.twin_emu.machines.virtual import VirtualBench
 from tests.conformance.random_experiments import RULES
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_rules import tables

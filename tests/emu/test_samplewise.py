@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from gossamer import toolchain
-from gossamer.twin_emu._cycles.training import time_training
+from gossamer.twin_emu.cycles.training import time_training
 from tests.conformance.test_equal import first_difference, prepare, run
 from tests.conformance.test_private_training import private
 from tests.conformance.test_scores import scored

@@ -9,12 +9,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._bundling import flatten_includes
-from gossamer._util.selftest import GROUPS, expected, judge
+from gossamer.bundling import flatten_includes
 from gossamer.native import FIRMWARE, core_sources
 from gossamer.spec import rng
 from gossamer.toolchain import SELFTEST, WIDE_LOADS, Toolchain, build_image, run_image
-from gossamer.twin_emu._checks.selftest import on_qemu
+from gossamer.twin_emu.checks.selftest import on_qemu
+from gossamer.util.selftest import GROUPS, expected, judge
 from tests.emu.conftest import BARE, PORT, RUN_TIME
 
 pytestmark = pytest.mark.long

@@ -7,12 +7,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import AxisOptions, ConvOptions, Graph, Operator, Padding
 from gossamer.codegen.program import Settings, Target, compile_graph
-from gossamer.twin_emu._checks.inference import run_model
+from gossamer.twin_emu.checks.inference import run_model
 from tests.emu.on_chip import agree
 from tests.outside import outside
 from tests.tflite.layers import Drawn, Pair

@@ -9,7 +9,7 @@ import pytest
 
 from gossamer import toolchain
 from gossamer.cli import main
-from gossamer.twin_emu._cycles.chip import link
+from gossamer.twin_emu.cycles.chip import link
 from tests.node.tuned import SOURCES, TUNED, Cases
 
 pytestmark = pytest.mark.long

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._util.broker import PASSWORD_VARIABLE, Address
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.link.mqtt import Client
 from gossamer.link.ports import free_port
+from gossamer.util.broker import PASSWORD_VARIABLE, Address
 from tests.docs.tutorials import AS_FLEET, BLOCK, ON_HARDWARE, TUTORIALS, check_output
 from tests.hil.idf.desk import HOST, Desk, desk  # noqa: F401
 from tests.link.test_mqtt import MOSQUITTO, needs_mosquitto

@@ -11,16 +11,16 @@ import numpy as np
 import pytest
 
 from gossamer import toolchain
-from gossamer.codegen._esp32s3.cores import Split
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.emit import emit
+from gossamer.codegen.esp32s3.cores import Split
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import Graph, Padding
 from gossamer.codegen.kernels import sources_of
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.native import BuildError, executable
-from gossamer.twin_emu._cycles import job
-from gossamer.twin_emu._cycles.models import time_job
+from gossamer.twin_emu.cycles import job
+from gossamer.twin_emu.cycles.models import time_job
 from tests.hil.idf.project import HEADERS, STUBS
 from tests.tflite.chains import Chain
 from tests.tflite.single import random_inputs

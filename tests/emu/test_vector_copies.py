@@ -8,8 +8,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossamer.codegen.vector._effects import split
 from gossamer.codegen.vector.assembly import Routine, copy, narrow
+from gossamer.codegen.vector.effects import split
 from tests.emu.vector_reading import Chip
 
 STACK, TO, FROM = 64, 256, 1024

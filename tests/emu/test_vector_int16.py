@@ -11,9 +11,9 @@ from typing import Any, Final
 import numpy as np
 import pytest
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import write_program
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import (
     Activation,
     Array,
@@ -30,7 +30,7 @@ from gossamer.codegen.ir import (
 )
 from gossamer.codegen.program import Settings, Target, compile_graph
 from gossamer.spec.nn import Shape
-from gossamer.twin_emu._cycles import link, time_model
+from gossamer.twin_emu.cycles import link, time_model
 from tests.emu.on_chip import agree
 from tests.emu.test_vector_normalization import normalizing
 from tests.tflite.cameras import inverted_residuals, limited

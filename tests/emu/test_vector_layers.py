@@ -10,9 +10,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.emit import emit
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import (
     ConvOptions,
     DType,
@@ -30,8 +30,8 @@ from gossamer.codegen.vector import layers
 from gossamer.codegen.vector.places import Ends
 from gossamer.models import zoo
 from gossamer.toolchain import BARE, Toolchain
-from gossamer.twin_emu._checks import inference
-from gossamer.twin_emu._checks.inference import run_sources
+from gossamer.twin_emu.checks import inference
+from gossamer.twin_emu.checks.inference import run_sources
 from tests.emu.on_chip import agree
 from tests.tflite.layers import Drawn, in_bytes, windows
 from tests.tflite.single import int32, one_operator, quantized

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._passes import shapes
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Padding, PoolOptions
+from gossamer.codegen.passes import shapes
 from gossamer.codegen.program import Settings, Target, compile_graph
-from gossamer.twin_emu._checks.model_check import check_on_chip
+from gossamer.twin_emu.checks.model_check import check_on_chip
 from tests.emu.on_chip import agree
 from tests.outside import outside
 from tests.tflite.random_graphs import random_graph

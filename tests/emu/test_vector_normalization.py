@@ -7,9 +7,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen._quantization.quantize import quantize_by_ranges
 from gossamer.codegen.ir import Activation, Array, FusedOptions, Graph
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.quantize import quantize_by_ranges
 from gossamer.spec.constants import Init, LayerKind, Padding
 from gossamer.spec.nn import Layer, Model, Network, Shape
 from tests.emu.on_chip import agree

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from gossamer.codegen._tools.vector_unit import FIELDS, INSTRUCTIONS
-from gossamer.codegen.vector._effects import effects, split
-from gossamer.codegen.vector._schedule import cycles, fused, scheduled
+from gossamer.codegen.vector.effects import effects, split
+from gossamer.codegen.vector.schedule import cycles, fused, scheduled
 from tests.emu.vector_reading import Chip
 
 ADDRESSES, SHIFT, RESULTS = (2, 3), 4, (5, 6)

@@ -13,7 +13,7 @@ import pytest
 from gossamer.codegen.export import write_program
 from gossamer.codegen.ir import AxisOptions, Graph, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, Target, compile_graph
-from gossamer.twin_emu._checks.inference import run_model, run_sources
+from gossamer.twin_emu.checks.inference import run_model, run_sources
 from tests.emu.on_chip import agree
 from tests.tflite import signals
 from tests.tflite.reals import Drawn

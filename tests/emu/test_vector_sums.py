@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 import pytest
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import Activation, Array, ConvOptions, Graph, Operator, Padding
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
-from gossamer.codegen.vector import _factors
-from gossamer.twin_emu._cycles import IN_RAM, time_model
+from gossamer.codegen.vector import factors as factors_module
+from gossamer.twin_emu.cycles import IN_RAM, time_model
 from tests.emu.test_vector_models import alone
 from tests.tflite.agree import describe
 from tests.tflite.layers import Drawn, windows
@@ -29,16 +29,16 @@ SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6)
 
 
 @pytest.fixture
-def forms(monkeypatch: pytest.MonkeyPatch) -> list[_factors.Form]:
+def forms(monkeypatch: pytest.MonkeyPatch) -> list[factors_module.Form]:
     """Record the forms of requantization that the compiler chooses."""
-    chosen, fit = [], _factors.fit
+    chosen, fit = [], factors_module.fit
 
     def recording(*arguments):
         found = fit(*arguments)
         chosen.append(found.form)
         return found
 
-    monkeypatch.setattr(_factors, "fit", recording)
+    monkeypatch.setattr(factors_module, "fit", recording)
     return chosen
 
 
@@ -82,7 +82,7 @@ def with_sums(sums: Array, terms: int) -> Array:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_outputs_step_where_those_of_tflite_micro_do(seed: int, forms: list[_factors.Form]) -> None:
+def test_outputs_step_where_those_of_tflite_micro_do(seed: int, forms: list[factors_module.Form]) -> None:
     """Each channel gets the four sums around some of its steps, for scales from 4 down to 2^-14."""
     random, graphs, inputs = np.random.default_rng([40, seed]), [], []
     ranges = [(-7.9, -5), (-9, -7), (-10.5, -8), (-11, -3), (-14, -11), (-3, 2), (-9, -8), (-7, -6), (-6, -4)]
@@ -116,7 +116,7 @@ def swinging(weights: Array, bias: Array, random: np.random.Generator, count: in
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_partial_sums_beyond_twenty_bits(seed: int, forms: list[_factors.Form]) -> None:
+def test_partial_sums_beyond_twenty_bits(seed: int, forms: list[factors_module.Form]) -> None:
     """Lanes that saturate only where it does not matter, and lanes whose upper bits are spilled."""
     random, graphs, inputs = np.random.default_rng([41, seed]), [], []
     for terms, spread in ((64, 127), (96, 127), (112, 127), (128, 100), (144, 127), (320, 127), (1040, 127)):
@@ -175,16 +175,16 @@ def test_large_layers_are_computed_in_blocks_of_rows() -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_lane_without_a_formula_in_any_layout(
-    seed: int, forms: list[_factors.Form], monkeypatch: pytest.MonkeyPatch
+    seed: int, forms: list[factors_module.Form], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Such lanes are rare, so one is forced on every group, also where a row ends in half a pair of pixels."""
-    check = _factors._Search.check
+    check = factors_module._Search.check
 
     def failing(search, lanes, factors):
         words, fits = check(search, lanes, factors)
         return words, fits & ((lanes != 1) | ~search.group.moves[lanes])
 
-    monkeypatch.setattr(_factors._Search, "check", failing)
+    monkeypatch.setattr(factors_module._Search, "check", failing)
     random, draw = np.random.default_rng([43, seed]), Drawn(43, seed)
     graphs = [draw.depthwise(channels=channels) for channels in (8, 8, 8, 24, 24, 16, 5)]
     graphs += [draw.depthwise(2, channels=4), draw.conv(), draw.conv(channels=16), draw.conv(channels=8, outputs=8)]

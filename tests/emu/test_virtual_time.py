@@ -12,15 +12,15 @@ from typing import Any
 
 import pytest
 
-from gossamer._results.stages import phases_of
-from gossamer._study import TimedOutcome
 from gossamer.cli import main
 from gossamer.errors import NodeLostError
 from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.record import read_run
+from gossamer.results.stages import phases_of
 from gossamer.runs.studying import run_trial
 from gossamer.spec.constants import PHASES
+from gossamer.trials import TimedOutcome
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
@@ -149,7 +149,7 @@ def signalling(number: int) -> Callable[[EmuPlace, int], None]:
 def test_a_node_that_crashes_or_hangs_ends_the_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, cause: str
 ) -> None:
-    monkeypatch.setattr("gossamer.link._emulated_time._SILENCE_S", 3.0)
+    monkeypatch.setattr("gossamer.link.emulated_time._SILENCE_S", 3.0)
     monkeypatch.setattr("gossamer.link.line_place.STOP_TIMEOUT_S", 0.1)
     with pytest.raises(NodeLostError, match=cause) as caught:
         emulate(free_job(tmp_path, "counted"), tmp_path, signalling(number))

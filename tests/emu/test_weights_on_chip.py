@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from tests.tflite.test_weights_file import trained
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.record import read_run
-from gossamer.twin_emu._containers import _docker
+from gossamer.twin_emu.containers import docker
 from tests.link.test_mqtt import until
 from tests.new.workflows import commands, edit_experiment, steps_of
 
@@ -44,7 +44,7 @@ def new(tmp_path, monkeypatch):
 
 
 def containers_of(pid):
-    with closing(_docker.connect()) as client:
+    with closing(docker.connect()) as client:
         return client.containers.list(all=True, filters={"name": f"gossamer-{pid}-"}, ignore_removed=True)
 
 

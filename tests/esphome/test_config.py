@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
 from gossamer.models import zoo
 from tests.esphome.conftest import COMPONENTS, KEY, ROOT, esphome
 

@@ -9,7 +9,7 @@ import zipfile
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Options
 from gossamer.models import zoo
 from tests.esphome.conftest import ROOT

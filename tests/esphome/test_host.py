@@ -16,7 +16,7 @@ import soundfile
 from scipy.signal import resample_poly
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DenseOptions, DType, Options, Tensor
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame

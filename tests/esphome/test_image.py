@@ -13,14 +13,14 @@ from dataclasses import replace
 
 import pytest
 
-from gossamer.fleet._config.backbone_file import read_backbone
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.front import SPEECH_MODELS
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
-from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet.config.backbone_file import read_backbone
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.front import SPEECH_MODELS
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, scaling_of
+from gossamer.fleet.image.memory import board_sizes
 from gossamer.models import zoo
-from gossamer.spec._learners.examples import Examples
+from gossamer.spec.learners.examples import Examples
 from tests.esphome.conftest import COMPONENTS, ROOT
 from tests.outside import outside
 

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet.folder.folder import FleetFolder
 from gossamer.models import zoo
 from tests.compatibility.releases import archive_of
 from tests.esphome.conftest import COMPONENTS, ROOT, esphome

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import gossamer as gs
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.experiment import load_experiment
 from gossamer.spec.constants import LayerKind
 

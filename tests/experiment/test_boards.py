@@ -9,9 +9,9 @@ import pytest
 
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._boards import Profile
-from gossamer.experiment._placement import boards_block
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.experiment.boards import Profile
+from gossamer.experiment.placement import boards_block
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.spec.constants import NODE_ID_MAX
 from tests.experiment.board_groups import load
 

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._results.corrections import REVISION
-from gossamer._results.learning import learning_warnings
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.results.corrections import REVISION
+from gossamer.results.learning import learning_warnings
 
 TABLES = {
     "experiment": {"nodes": 6, "rounds": 6},

@@ -12,7 +12,7 @@ import pytest
 from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.models.files import _bytes
+from gossamer.models.files import bytes
 from tests.messages import mentions
 from tests.models.test_kept_tables import experiment, table
 
@@ -56,11 +56,11 @@ def test_a_huge_file_is_refused_unread(tmp_path, overrides, limit):
 
 
 def test_a_file_that_unpacks_beyond_the_limit_is_not_held_in_memory(tmp_path, monkeypatch):
-    monkeypatch.setattr(_bytes, "_HELD_BYTES", 1 << 20)
+    monkeypatch.setattr(bytes, "_HELD_BYTES", 1 << 20)
     content = table().encode() + b" " * (30 << 20)
     (tmp_path / "t.csv.gz").write_bytes(gzip.compress(content, 1))
-    assert _bytes.read_bytes([str(tmp_path / "t.csv.gz")], None, _bytes.Findings("t")) == [content]
-    monkeypatch.setattr(_bytes, "BYTES_MAX", 25 << 20)
+    assert bytes.read_bytes([str(tmp_path / "t.csv.gz")], None, bytes.Findings("t")) == [content]
+    monkeypatch.setattr(bytes, "BYTES_MAX", 25 << 20)
     own = experiment(tmp_path, {"t.csv": ""}, file="t.csv.gz")
     with allocating_at_most(10), pytest.raises(ExperimentError, match="has over 26,214,400 bytes"):
         models.deal(own)

@@ -12,11 +12,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._results.learning import learning_warnings
-from gossamer._study import load_study
 from gossamer.experiment import dump, load_experiment
+from gossamer.results.learning import learning_warnings
 from gossamer.rules import Rules, RulesError, as_file, load
 from gossamer.runs import studying
+from gossamer.trials import load_study
 from tests.messages import mentions
 from tests.study.small_study import Here
 

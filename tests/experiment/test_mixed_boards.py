@@ -11,13 +11,13 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.native._plan import memory_plan
-from gossamer.spec._roles import roles_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.native.plan import memory_plan
 from gossamer.spec.constants import PHASES, Block
 from gossamer.spec.image import build_image, pack_block
+from gossamer.spec.roles import roles_of
 from gossamer.timing import predict
 from tests.conformance.random_experiments import to_toml
 from tests.conformance.test_equal import prepare

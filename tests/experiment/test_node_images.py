@@ -9,7 +9,7 @@ import pytest
 from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.runs._profiles import check_profiles
+from gossamer.runs.profiles import check_profiles
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 from gossamer.timing.calibration import BASE

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._study import load_study
 from gossamer.experiment import load_experiment
 from gossamer.rules import Rules
+from gossamer.trials import load_study
 from tests.experiment.minimal import MINIMAL
 
 NAMED = MINIMAL.replace("seed = 7", "seed = 1").replace("[4, 3, 2]", "[64, 10]").replace("rounds = 30", "rounds = 2")

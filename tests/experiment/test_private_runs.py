@@ -11,15 +11,16 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._api._given import as_files, overrides, written
+from gossamer.api.given import as_files, overrides, written
 from gossamer.errors import ExperimentError, RunError
-from gossamer.experiment import _privacy, load_experiment
-from gossamer.experiment._accounting import Spending, epsilon_of, least_noise
+from gossamer.experiment import load_experiment
+from gossamer.experiment import privacy as privacy_module
+from gossamer.experiment.accounting import Spending, epsilon_of, least_noise
 from gossamer.job import Job
-from gossamer.spec._secret_draws import node_secret
 from gossamer.spec.constants import PHASES
+from gossamer.spec.secret_draws import node_secret
 from gossamer.timing import predict
-from gossamer.timing._workload import Workload
+from gossamer.timing.workload import Workload
 from tests.messages import mentions
 
 _draw = np.random.default_rng(0)
@@ -163,7 +164,7 @@ def test_the_folder_holds_no_secret(on: str, monkeypatch: pytest.MonkeyPatch) ->
     options = {"train.dp_noise": 2.0}
     assert not np.array_equal(run(options, "first").weights(), run(options, "second").weights())
     secret = _draw.bytes(32)
-    monkeypatch.setattr(_privacy, "secrets", SimpleNamespace(token_bytes=lambda _: secret))
+    monkeypatch.setattr(privacy_module, "secrets", SimpleNamespace(token_bytes=lambda _: secret))
     assert run(options, on=on).weights() is not None
     stored = b"".join(path.read_bytes() for path in Path("run").rglob("*") if path.is_file())
     for key in (secret, node_secret(secret, 0), node_secret(secret, 1)):

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._study import load_study
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
+from gossamer.trials import load_study
 
 STARTER = Path(gs.__file__).parent / "examples/start/digits/experiment.toml"
 SLOW = "link.bandwidth_kbps=[100,400]"

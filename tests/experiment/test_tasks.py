@@ -14,14 +14,14 @@ from sklearn.datasets import load_diabetes
 
 import gossamer as gs
 from gossamer import models
-from gossamer._study import Outcome, TimedOutcome, load_study
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.job import Job
 from gossamer.runs.jobs import prepare
+from gossamer.trials import Outcome, TimedOutcome, load_study
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 from tests.pages import read_until

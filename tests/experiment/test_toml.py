@@ -4,14 +4,14 @@ import tracemalloc
 
 import pytest
 
-from gossamer._study import load_study
-from gossamer._util.settings import parse_toml, parse_value, read_toml
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._measurements import read_measurements
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.register import Register
-from gossamer.hil.desk import read_desk
+from gossamer.experiment.measurements import read_measurements
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.register import Register
+from gossamer.hil.boards_file import read_desk
+from gossamer.trials import load_study
+from gossamer.util.settings import parse_toml, parse_value, read_toml
 from tests.experiment.minimal import MINIMAL
 from tests.messages import mentions
 

@@ -28,5 +28,5 @@ class Backwards:
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Backwards:
     workers = Backwards()
-    monkeypatch.setattr("gossamer._fitting.run.on_cores", lambda jobs: nullcontext(workers))
+    monkeypatch.setattr("gossamer.fitting.run.on_cores", lambda jobs: nullcontext(workers))
     return workers

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from gossamer import models, toolchain
-from gossamer._fitting.from_data import data_problem
-from gossamer._fitting.from_fleet import fleet_problem
-from gossamer._fitting.problem import Problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
+from gossamer.fitting.from_data import data_problem
+from gossamer.fitting.from_fleet import fleet_problem
+from gossamer.fitting.problem import Problem
 from gossamer.runs.watching import Terminal
 from tests.fit.conftest import Backwards
 from tests.messages import mentions

@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._fitting.jobs import Jobs
-from gossamer._fitting.labels import use_unlabelled
-from gossamer._fitting.problem import Problem, Unlabelled
-from gossamer._fitting.samples import Samples
-from gossamer._fitting.space import Architecture
+from gossamer.fitting.jobs import Jobs
+from gossamer.fitting.labels import use_unlabelled
+from gossamer.fitting.problem import Problem, Unlabelled
+from gossamer.fitting.samples import Samples
+from gossamer.fitting.space import Architecture
 from gossamer.spec.nn import Shape
 from tests.fit.conftest import Backwards
 

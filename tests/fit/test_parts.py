@@ -8,10 +8,10 @@ from random import Random
 import numpy as np
 import pytest
 
-from gossamer._fitting import space, trainer
-from gossamer._fitting.boards import votes
-from gossamer._fitting.samples import Samples, hold_out
-from gossamer._fitting.space import Architecture, Conv
+from gossamer.fitting import space, trainer
+from gossamer.fitting.boards import votes
+from gossamer.fitting.samples import Samples, hold_out
+from gossamer.fitting.space import Architecture, Conv
 from gossamer.spec import nn
 from gossamer.spec.nn import Shape
 

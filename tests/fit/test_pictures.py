@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from gossamer._fitting.from_pictures import picture_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
+from gossamer.fitting.from_pictures import picture_problem
 from gossamer.runs.watching import Terminal
 from tests.fit.conftest import Backwards
 

@@ -13,20 +13,20 @@ import pytest
 
 import gossamer as gs
 from gossamer import toolchain
-from gossamer._fitting import jobs
-from gossamer._fitting.from_fleet import fleet_problem
 from gossamer.cli import main
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._inspection import oracle
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.program import Settings, Target
-from gossamer.experiment._trained_scaling import TrainedScaling, scaling_file
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._trial.what_if import History
+from gossamer.experiment.trained_scaling import TrainedScaling, scaling_file
+from gossamer.fitting import jobs
+from gossamer.fitting.from_fleet import fleet_problem
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.trial.what_if import History
 from gossamer.runs.watching import Terminal
-from gossamer.twin_emu._cycles import time_model
+from gossamer.twin_emu.cycles import time_model
 from tests.fit.conftest import Backwards
 from tests.fleet.sensors import APP
 from tests.local_ray import local_ray
@@ -57,7 +57,7 @@ def tflite_logits(folder: Path, real: np.ndarray) -> np.ndarray:
 
 
 def without_times(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossamer._fitting.run._can_time", lambda *_: False)
+    monkeypatch.setattr("gossamer.fitting.run._can_time", lambda *_: False)
 
 
 @pytest.fixture(scope="module")

@@ -11,10 +11,10 @@ from pathlib import Path
 import numpy as np
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization.quantize import quantize_network
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.weights_file import Given, front_of
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.quantization.quantize import quantize_network
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.weights_file import Given, front_of
 from gossamer.spec.nn import Model, Network
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import APP

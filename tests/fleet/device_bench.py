@@ -17,14 +17,14 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.fleet._config.device import DeviceSection
-from gossamer.fleet._config.named_boards import DEFAULT_BOARD, named_boards
-from gossamer.fleet._esp_idf.board_files import pins_folder
-from gossamer.fleet._traces.board import trace_of
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._twin.devices.setup import pack_setup
+from gossamer.fleet.config.device import DeviceSection
+from gossamer.fleet.config.named_boards import DEFAULT_BOARD, named_boards
+from gossamer.fleet.esp_idf.board_files import pins_folder
+from gossamer.fleet.traces.board import trace_of
+from gossamer.fleet.traces.rows import blank_rows
+from gossamer.fleet.twin.devices.setup import pack_setup
 from gossamer.native import FIRMWARE, executable, generated_file
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 
 COMPONENTS = FIRMWARE / "port/esp_idf/board"
 STARTS = Path(__file__).parents[2] / "examples/start"

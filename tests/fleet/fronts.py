@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._image.image import build_fleet_image, measure_scaling
+from gossamer.fleet.config.fleet import Fleet
+from gossamer.fleet.image.image import build_fleet_image, measure_scaling
 from gossamer.native import FIRMWARE, core_sources, shared_library
 from gossamer.spec.front import to_bytes
 

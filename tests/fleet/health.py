@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Event
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Event
 
 REPEATS_MAX: Final = 3  # Of one warning, between two starts of a board.
 _TAG: Final = re.compile(r"[EWI] (?:\(.*?\) )?gossamer: ")

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.samples_file import dump_samples
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.samples_file import dump_samples
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.image.weights_file import Given
 
 NO_SAMPLES = 'model.samples=""'
 SAMPLES = {"a": np.uint8([[1, 2, 3, 4], [11, 12, 13, 14]]), "b": np.uint8([[21, 22, 23, 24]])}

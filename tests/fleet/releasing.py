@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._broker.courier import Courier
-from gossamer.fleet._broker.rollout import Plan, Rollout
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import build_folder
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.broker.courier import Courier
+from gossamer.fleet.broker.rollout import Plan, Rollout
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import build_folder
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Learner, MessageType
 from tests.fleet.sensors import APP
 

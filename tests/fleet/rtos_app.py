@@ -4,9 +4,9 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.trace import Trace
-from gossamer.fleet._twin.boards import Air
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.trace import Trace
+from gossamer.fleet.twin.boards import Air
 
 APP = Path(__file__).with_suffix(".c")
 EXPECTED = [line for line in APP.with_suffix(".txt").read_text().splitlines() if line and not line.startswith("#")]

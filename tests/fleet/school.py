@@ -10,10 +10,10 @@ from sklearn import datasets
 from sklearn.ensemble import RandomForestClassifier
 from sklearn.neural_network import MLPClassifier
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._protocol.numbers import _number_of
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.protocol.numbers import _number_of
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.constants import Trouble
 from tests.fleet.sharing import House
 

@@ -11,17 +11,17 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._passes.streaming import stream
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import ConvOptions, DenseOptions, Graph
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.codegen.passes.streaming import stream
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.native import FAST, FIRMWARE, core_sources, shared_library
 from gossamer.native._build import fleet_sources
-from gossamer.spec._fronts import F32, I8, FrontEnd
 from gossamer.spec.front import to_bytes
+from gossamer.spec.fronts import F32, I8, FrontEnd
 from tests.tflite.single import int8, int32, one_operator
 
 I16 = NDArray[np.int16]

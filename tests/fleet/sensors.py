@@ -9,13 +9,13 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._traces.trace import Trace, find_traces, read_trace
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.traces.trace import Trace, find_traces, read_trace
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 
 KEY = bytes(range(32))

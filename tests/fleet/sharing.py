@@ -14,13 +14,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.native import CHECKED, FAST, FIRMWARE, NATIVE, core_sources, executable, shared_path
 from gossamer.native._build import fleet_sources
-from gossamer.spec._given import GivenRows
-from gossamer.spec._learners.examples import Examples
 from gossamer.spec.constants import Trouble
+from gossamer.spec.given import GivenRows
+from gossamer.spec.learners.examples import Examples
 
 HERE = Path(__file__).parent
 ENVELOPE_BYTES = 11  # before a sealed message (SPEC.md 15.14), which the cipher of sharing.c leaves readable

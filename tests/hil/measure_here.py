@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from gossamer.native import FIRMWARE, find_compiler
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 
 
 def build_measure(into: Path) -> Path:

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from gossamer import toolchain
-from gossamer.runs._reference_work import ReferenceWork, reference_jobs
-from gossamer.twin_emu._cycles.board import IN_RAM
-from gossamer.twin_emu._cycles.chip import run
+from gossamer.runs.reference_work import ReferenceWork, reference_jobs
+from gossamer.twin_emu.cycles.board import IN_RAM
+from gossamer.twin_emu.cycles.chip import run
 from tests.hil.idf.project import PROJECT, SERIAL, build
 from tests.hil.usb_desk.programs import Process, Text, usual_firmware
 

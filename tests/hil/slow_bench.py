@@ -7,15 +7,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from gossamer._network.agenda import Agenda
 from gossamer.errors import NodeLostError
-from gossamer.hil._pacing import board_patience, line_window_frames
+from gossamer.hil.pacing import board_patience, line_window_frames
 from gossamer.hil.place import TRIES
 from gossamer.job import Job
 from gossamer.link.coordinator import Coordinator
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import Journal
 from gossamer.link.line_place import REVIVALS_MAX
+from gossamer.network.agenda import Agenda
 from gossamer.place import Row
 from gossamer.spec.constants import MessageType
 from tests.node.probe import KEY, Node, library

@@ -11,7 +11,7 @@ from contextlib import suppress
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.hil._backups import _holds_our_program, borrowed
+from gossamer.hil.backups import _holds_our_program, borrowed
 from gossamer.hil.usb import find_ports
 from tests.hil.rom import ESP32_PROGRAM
 from tests.hil.usb_desk.runs import upload_sketch
@@ -22,7 +22,7 @@ REGIONS = [(0, 0x4000), (0x300000, 0x1000)]
 PROGRAM = b"\xe9 selftest ends" + bytes(range(256)) * 20
 BORROW = f"""
 import time
-from gossamer.hil._backups import borrowed
+from gossamer.hil.backups import borrowed
 from gossamer.hil.usb import find_ports
 with borrowed(find_ports(), {REGIONS}, print) as (board,):
     board.write([(0, {PROGRAM!r})])

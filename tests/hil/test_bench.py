@@ -18,18 +18,18 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer._util.keys import kept_key, new_key
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
-from gossamer.hil.desk import read_desk
-from gossamer.hil.hear import hear
+from gossamer.hil.boards_file import read_desk
+from gossamer.hil.listen import hear
 from gossamer.hil.locks import Locks
 from gossamer.hil.place import assign
 from gossamer.hil.usb import UsbBench, find_ports, tell_apart
 from gossamer.spec.constants import COORDINATOR, SPEC_VERSION, WIRE_VERSION, MessageType
 from gossamer.spec.messages import Hello
 from gossamer.spec.wire import Frame, cobs_encode, pack_frame
+from gossamer.util.keys import kept_key, new_key
 from tests.hil.rom import Rom
 from tests.link_fakes import small_job
 from tests.messages import mentions
@@ -320,7 +320,7 @@ def test_a_port_is_listened_to_once_another_program_leaves_it(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("gossamer.hil.locks._shared_folder", lambda: tmp_path / "locks")
-    monkeypatch.setattr("gossamer.cli._hil._LOOK_S", 0.05)
+    monkeypatch.setattr("gossamer.cli.hil._LOOK_S", 0.05)
     Talker(tmp_path / "a", *[b"\0\xffhello there\n\0"] * 200)
     with (tmp_path / "a").open("rb") as port, subprocess.Popen(["sleep", "1"], stdin=port):
         assert main(["board", "monitor", "--port", str(tmp_path / "a"), "--seconds", "4"]) == 0

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Settings, Target
 from gossamer.toolchain import ToolchainError, find, find_emulator
-from gossamer.twin_emu._cycles import IN_RAM, run
-from gossamer.twin_emu._cycles.bench import Bench
-from gossamer.twin_emu._cycles.probes import PROBES
+from gossamer.twin_emu.cycles import IN_RAM, run
+from gossamer.twin_emu.cycles.bench import Bench
+from gossamer.twin_emu.cycles.probes import PROBES
 from tests.hil.rom import Rom
 from tests.messages import mentions
 from tests.tflite.chains import Chain

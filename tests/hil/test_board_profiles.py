@@ -11,17 +11,17 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment._boards import MIB, MODULES, Profile
-from gossamer.experiment._placement import Placement
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import places_of
-from gossamer.fleet._folder.releases.review import review
-from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._image.profiles import fleet_partitions
+from gossamer.experiment.boards import MIB, MODULES, Profile
+from gossamer.experiment.placement import Placement
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import places_of
+from gossamer.fleet.folder.releases.review import review
+from gossamer.fleet.folder.releases.store import Store
+from gossamer.fleet.image.profiles import fleet_partitions
 from gossamer.spec.constants import PHASES, MessageType
-from gossamer.timing._memory import LINE_S, memory_wait_s
-from gossamer.timing._speeds import Speeds
-from gossamer.twin_emu._cycles.board import Board
+from gossamer.timing.memory import LINE_S, memory_wait_s
+from gossamer.timing.speeds import Speeds
+from gossamer.twin_emu.cycles.board import Board
 from tests.fleet.sensors import write_fleet
 from tests.link_fakes import small_job
 from tests.messages import mentions

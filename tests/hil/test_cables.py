@@ -10,7 +10,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.hil import Port, flash
-from gossamer.hil._cables import CableLog, logging_cables
+from gossamer.hil.cables import CableLog, logging_cables
 from gossamer.hil.diagnosis import LoaderError, explain
 from gossamer.hil.flash import ask_chip, side_by_side, survey_board, write_in_order
 from gossamer.hil.usb import find_ports

@@ -116,7 +116,7 @@ def test_a_self_test_gives_its_verdict_although_the_flash_is_not_restored(capsys
             desk.boards[0].unplug()
 
     monkeypatch.setattr("gossamer.hil.flash.RETURN_S", 0.2)
-    monkeypatch.setattr("gossamer.cli._check_board.print_board", pull_at_restoring)
+    monkeypatch.setattr("gossamer.cli.check_board.print_board", pull_at_restoring)
     with Desk(1) as desk:
         desk.attach(monkeypatch)
         assert main(["board", "selftest", "--port", str(desk.boards[0].path)]) == 1

@@ -11,16 +11,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from gossamer._system import system
 from gossamer.errors import ExperimentError, RunError
 from gossamer.hil import Port
-from gossamer.hil._choosing import Choice, choose_boards, free_boards, switch_on_missing
-from gossamer.hil._idf.contents import read_board
-from gossamer.hil._power import PowerSwitch
-from gossamer.hil._silent_ports import note_answer
-from gossamer.hil.desk import read_desk, read_switches
+from gossamer.hil.boards_file import read_desk, read_switches
+from gossamer.hil.choosing import Choice, choose_boards, free_boards, switch_on_missing
+from gossamer.hil.idf.contents import read_board
 from gossamer.hil.locks import Locks
+from gossamer.hil.power import PowerSwitch
+from gossamer.hil.silent_ports import note_answer
 from gossamer.hil.usb import UsbBench
+from gossamer.system import system
 from tests.messages import mentions
 
 

@@ -12,7 +12,7 @@ from gossamer.cli import main
 from gossamer.hil import Port
 from gossamer.hil.locks import Locks
 from gossamer.toolchain import ToolchainError, find, find_emulator, pack_identity
-from gossamer.twin_emu._checks.selftest import on_qemu
+from gossamer.twin_emu.checks.selftest import on_qemu
 from tests.hil.rom import MAC, Rom
 from tests.link_fakes import small_job
 from tests.messages import mentions
@@ -96,7 +96,7 @@ def test_a_boards_arithmetic_is_asked_for(tmp_path: Path, capsys: pytest.Capture
 def test_a_board_that_says_nothing_of_its_arithmetic(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gossamer.cli._selftest._LISTEN_S", 0.5)
+    monkeypatch.setattr("gossamer.cli.selftest._LISTEN_S", 0.5)
     with Rom(tmp_path / "port") as rom:
         rom.program = b"ESP-ROM:esp32s3\r\n"
         assert main(["board", "selftest", "--port", str(rom.path)]) == 2

@@ -20,7 +20,7 @@ from gossamer.hil import Port
 from gossamer.hil.diagnosis import explain
 from gossamer.hil.flash import _restart_chip as restart_chip
 from gossamer.hil.flash import ask_chip, flash_board
-from gossamer.toolchain import EsptoolError, _esptool_child
+from gossamer.toolchain import EsptoolError, esptool_child
 from tests.hil.rom import ESP32_PROGRAM, FLASH_BEGIN, FLASH_DATA, MAC, MD5, SECURITY, SYNC, Rom, slip
 from tests.messages import mentions
 
@@ -307,7 +307,7 @@ def test_the_watchdog_ends_a_download_mode_that_was_entered_by_hand(
         rom.answers = stays_in_loader
 
     monkeypatch.setattr("esptool.targets.ESP32S3ROM.hard_reset", hard_reset)
-    with rom, _esptool_child.loader(request):
+    with rom, esptool_child.loader(request):
         pass
     assert rom.watchdog_resets == resets
 

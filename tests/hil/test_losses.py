@@ -2,11 +2,11 @@
 
 import pytest
 
-from gossamer._results.restarts import describe_restarts, unscheduled_restarts
 from gossamer.errors import NodeLostError
-from gossamer.hil._last_words import crash_restarts, explain_loss
-from gossamer.hil._pacing import start_patience_s
+from gossamer.hil.last_words import crash_restarts, explain_loss
+from gossamer.hil.pacing import start_patience_s
 from gossamer.link.dialogue import NoHelloError
+from gossamer.results.restarts import describe_restarts, unscheduled_restarts
 from tests.messages import mentions
 
 BOOT = ["ESP-ROM:esp32s3-20210327", "rst:0x1 (POWERON),boot:0x8 (SPI_FAST_FLASH_BOOT)"]

@@ -10,8 +10,8 @@ import pytest
 
 from gossamer import __version__
 from gossamer.cli import main
-from gossamer.experiment._measurements import read_measurements
-from gossamer.runs._measuring import Survey, _merged
+from gossamer.experiment.measurements import read_measurements
+from gossamer.runs.measuring import Survey, _merged
 from gossamer.toolchain import ToolchainError, find, find_emulator
 from tests.fleet.flashing import STATIC_BYTES, install_idf
 from tests.hil.measured_boards import Hardware, cycle_model_output, firmware, radio_program
@@ -210,7 +210,7 @@ def test_wrong_outputs_and_a_failed_build_are_faults(desk, tmp_path, capsys, mon
 
 def test_no_file_is_written_if_nothing_was_measured(tmp_path, capsys, monkeypatch):
     survey = Survey({"sector_erase_us": 70_000}, {"a": {"sector_erase_us": 3.0}, "b": {}}, faults=["b: it is silent"])
-    monkeypatch.setattr("gossamer.cli._measure.measure_boards", lambda *_: survey)
+    monkeypatch.setattr("gossamer.cli.measure.measure_boards", lambda *_: survey)
     assert main([*COMMAND, "-o", str(tmp_path / "m.toml")]) != 0
     assert mentions(capsys.readouterr().err, "a: sector_erase_us is 3", "b: it is silent", "Nothing was measured")
     assert not (tmp_path / "m.toml").exists()
@@ -224,7 +224,7 @@ def test_the_file_counts_only_boards_with_figures_and_drops_a_whole_heap(tmp_pat
         "c": {},
     }
     survey = Survey(predicted, boards, heap_program_bytes=100_000)
-    monkeypatch.setattr("gossamer.cli._measure.measure_boards", lambda *_: survey)
+    monkeypatch.setattr("gossamer.cli.measure.measure_boards", lambda *_: survey)
     assert main([*COMMAND, "-o", str(tmp_path / "m.toml")]) == 1
     file, out = read_measurements(tmp_path / "m.toml"), capsys.readouterr().out
     assert (file.boards, file.unicast_kbps, file.heap_free_bytes) == (2, 110.2, 220_000)

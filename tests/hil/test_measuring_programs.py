@@ -13,16 +13,16 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.hil._measuring.radio import RadioBoard, measure_broadcasts, measure_unicasts
-from gossamer.runs._reference_work import reference_jobs
+from gossamer.hil.measuring.radio import RadioBoard, measure_broadcasts, measure_unicasts
 from gossamer.runs.jobs import prepare
+from gossamer.runs.reference_work import reference_jobs
 from gossamer.spec.constants import EVERYBODY, PHASES
 from gossamer.spec.wire import cobs_encode
 from gossamer.timing.calibration import BASE
 from gossamer.toolchain import Target, ToolchainError, find
-from gossamer.twin_emu._cycles.board import IN_RAM
-from gossamer.twin_emu._cycles.chip import run
-from gossamer.twin_emu._cycles.rounds import RoundsProgram
+from gossamer.twin_emu.cycles.board import IN_RAM
+from gossamer.twin_emu.cycles.chip import run
+from gossamer.twin_emu.cycles.rounds import RoundsProgram
 from gossamer.twin_sim.lockstep import LockstepPlace
 from tests.hil.measured_boards import Hardware, cycle_model_output, start_radio
 from tests.messages import mentions
@@ -87,7 +87,7 @@ def test_a_board_that_goes_away_is_named():
 
 
 def test_a_program_that_crashes_is_quoted(monkeypatch):
-    monkeypatch.setattr("gossamer.hil._measuring.radio._START_S", 0.1)
+    monkeypatch.setattr("gossamer.hil.measuring.radio._START_S", 0.1)
     ours, theirs = socket.socketpair()
     with ours, theirs:
         theirs.sendall(b"E BOD: Brownout detector was triggered\r\n")
@@ -135,7 +135,7 @@ def test_a_board_that_equals_the_cycle_model_has_a_training_ratio_near_one(tmp_p
     written = run(program.for_emulator(Target.ESP32S3), "gs_board_on_fault", IN_RAM).written
     ticks = np.array(program.read(written, "cycle model").cycles[0])
     facts = {"ticks_unit": "processor cycles", "ticks_mhz": 160.0}
-    monkeypatch.setattr("gossamer.runs._calibrating.on_boards", lambda *_: (ticks, facts))
+    monkeypatch.setattr("gossamer.runs.calibrating.on_boards", lambda *_: (ticks, facts))
     assert main(["board", "calibrate", str(BASE), "--on", "hil", *(f"--set={change}" for change in changes)]) == 0
     out = capsys.readouterr().out
     name, instructions, _, shown_ticks, time_ms, ratio = out.splitlines()[1 + PHASES.index("train")].split()

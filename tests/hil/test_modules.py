@@ -8,10 +8,10 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.experiment._boards import MIB, Profile
+from gossamer.experiment.boards import MIB, Profile
 from gossamer.hil import Contents, Port
-from gossamer.hil._modules import check_module
 from gossamer.hil.flash import flash_boards
+from gossamer.hil.modules import check_module
 from gossamer.toolchain import Toolchain
 from tests.emu.conftest import chain  # noqa: F401
 from tests.hil.rom import Rom

@@ -9,9 +9,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.cli import _board_save, main
-from gossamer.cli._board_save import as_table
-from gossamer.cli._board_text import TextVoice
+from gossamer.cli import board_save, main
+from gossamer.cli.board_save import as_table
+from gossamer.cli.board_text import TextVoice
 from gossamer.hil import Port
 from gossamer.hil.usb import UsbBench
 from tests.hil.test_bench import hello
@@ -132,6 +132,6 @@ def test_the_example_sketch_is_saved_with_its_names(monitor):
 
 @pytest.mark.parametrize(("line", "notes"), [(b"check its wires\n", 1), (b"ms:20,ax:0.1\n", 0)])
 def test_a_sketch_without_readings_is_quoted_before_the_recording_ends(monkeypatch, capsys, line, notes):
-    monkeypatch.setattr(_board_save, "_FIRST_LOOK_S", 0)
-    _board_save._listen(Mock(recv=Mock(side_effect=[line] * 5 + [KeyboardInterrupt])), None)
+    monkeypatch.setattr(board_save, "_FIRST_LOOK_S", 0)
+    board_save._listen(Mock(recv=Mock(side_effect=[line] * 5 + [KeyboardInterrupt])), None)
     assert capsys.readouterr().out.count(line.decode().strip()) == notes

@@ -156,7 +156,7 @@ def test_who_has_a_port_open_only_until_it_is_loaded_does_not_use_it(monkeypatch
     looks = iter(
         [{"python (process 7)", "picocom (process 8)"}, {"picocom (process 8)"}, {"python (process 9)"}, set()]
     )
-    monkeypatch.setattr("gossamer._system.system.port_users", lambda real: next(looks))
+    monkeypatch.setattr("gossamer.system.system.port_users", lambda real: next(looks))
     assert user_of("/dev/nothing") == "picocom (process 8)"
     assert user_of("/dev/nothing") == ""
 

@@ -15,7 +15,7 @@ from gossamer.hil import HilPlace
 from gossamer.job import Job
 from gossamer.place import Place, Row
 from gossamer.toolchain import ToolchainError, find, find_emulator
-from gossamer.twin_emu._machines.virtual import VirtualBench
+from gossamer.twin_emu.machines.virtual import VirtualBench
 from tests.link_fakes import small_job
 
 pytestmark = pytest.mark.long

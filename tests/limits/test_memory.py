@@ -9,14 +9,15 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._util import cgroups, memory
-from gossamer._util.memory import Memory
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import DataSection, load_experiment
 from gossamer.models.files import Purpose, read
-from gossamer.runs import _memory, studying
-from gossamer.timing._footprint import Samples, footprint
+from gossamer.runs import memory as memory_module
+from gossamer.runs import studying
+from gossamer.timing.footprint import Samples, footprint
+from gossamer.util import cgroups, memory
+from gossamer.util.memory import Memory
 from tests.experiment.minimal import MINIMAL
 from tests.limits.capped import capped_commands
 from tests.messages import mentions
@@ -113,10 +114,10 @@ def test_the_estimate_is_close_below_the_measured_peak(file, engine, overrides, 
 
 def test_nodes_that_are_processes_share_the_memory_but_not_the_address_space(file):
     experiment = load_experiment(file, ["model.layers=[64,300,10]"])
-    need = footprint(experiment, 30, _memory.engine_at("host"), Samples())
+    need = footprint(experiment, 30, memory_module.engine_at("host"), Samples())
     assert 27e6 < need.resident_bytes < 35e6  # The proportional set sizes of such a run added up to 35 MB.
     assert need.reserved_bytes < 10e6
-    assert _memory.engine_at("emu") is None
+    assert memory_module.engine_at("emu") is None
 
 
 def fitting(said):
@@ -146,7 +147,7 @@ def test_the_search_for_a_number_that_fits_may_end_at_one_node(file, system):
 
 
 def test_samples_count_before_and_after_they_are_read(file, monkeypatch):
-    monkeypatch.setattr(_memory, "free_memory", lambda: Memory(30e6, math.inf))
+    monkeypatch.setattr(memory_module, "free_memory", lambda: Memory(30e6, math.inf))
     with pytest.raises(ExperimentError, match="not even one node"):
         gs.check(file, set={"model.layers": [64, 10], "experiment.nodes": 200, "data.samples_per_node": 1000})
     np.savez("a.npz", x=np.ones((5000, 1000), np.float32), y=np.arange(5000) % 2)

@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.cli._reference.limits import LIMITS
+from gossamer.cli.reference.limits import LIMITS
 from tests.experiment.minimal import MINIMAL
 from tests.limits.capped import capped_commands
 from tests.messages import mentions

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from gossamer._network import Timetable
 from gossamer.errors import NodeLostError, RunError
-from gossamer.link._emulated_time import EmulatedTime
+from gossamer.link.emulated_time import EmulatedTime
+from gossamer.network import Timetable
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
 from tests.link_fakes import KEY, small_job
@@ -108,7 +108,7 @@ def test_a_coordinator_that_was_suspended_blames_no_node(tmp_path: Path, monkeyp
     clock, script = started(tmp_path)
     script.said = [done(0), work(0, 1000), done(1), work(1, 2000)]
     hours = itertools.count(step=3600.0)
-    monkeypatch.setattr("gossamer.link._emulated_time.time", SimpleNamespace(monotonic=hours.__next__))
+    monkeypatch.setattr("gossamer.link.emulated_time.time", SimpleNamespace(monotonic=hours.__next__))
     assert clock.receive(1.0) == [done(0)]
 
 

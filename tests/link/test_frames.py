@@ -6,12 +6,12 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer._network._frame_agenda import FrameAgenda
-from gossamer._network.frames import URGENT, FrameTable, WholeMessage, joined, receivers_of
-from gossamer.link._delivery import Delivery
-from gossamer.link._in_process import InProcess
-from gossamer.link._waiting import Waiting
+from gossamer.link.delivery import Delivery
 from gossamer.link.free import medium_of
+from gossamer.link.in_process import InProcess
+from gossamer.link.waiting import Waiting
+from gossamer.network.frame_agenda import FrameAgenda
+from gossamer.network.frames import URGENT, FrameTable, WholeMessage, joined, receivers_of
 from gossamer.spec.wire import Frame, Reassembler, ReplayWindow, pack_frame
 from tests.link_fakes import KEY, small_job
 

@@ -20,17 +20,17 @@ from typing import Any
 
 import pytest
 
-from gossamer._network.shaping import LinkModel
-from gossamer._util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.job import Job
-from gossamer.link import Carrier, _mqtt_client, _mqtt_end, broker, mqtt
+from gossamer.link import Carrier, broker, mqtt, mqtt_client, mqtt_end
 from gossamer.link.broker import LocalBroker
 from gossamer.link.delayed import DelayedCarrier
 from gossamer.link.lines import Lines
 from gossamer.link.mqtt import Client, End, MqttCarrier, through_broker
+from gossamer.network.shaping import LinkModel
 from gossamer.twin_sim.host import HostPlace
+from gossamer.util.broker import PASSWORD_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from tests.conformance.test_equal import first_difference, run
 from tests.link.encrypted import envelope, frame_of
 from tests.link_fakes import KEY, small_job
@@ -293,7 +293,7 @@ def receive(end: End, count: int, others: Sequence[End] = ()) -> list[tuple[int,
 
 @needs_mosquitto
 def test_what_was_lost_too_long_ago_ends_the_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_mqtt_end, "_KEPT", 2)
+    monkeypatch.setattr(mqtt_end, "_KEPT", 2)
     with mosquitto(tmp_path, "allow_anonymous true") as address, ends(address) as (coordinator, gateway):
         publish = gateway.client.publish
         monkeypatch.setattr(gateway.client, "publish", lambda topic, payload: None)
@@ -308,8 +308,8 @@ def test_what_was_lost_too_long_ago_ends_the_run(tmp_path: Path, monkeypatch: py
 def test_a_gateway_that_is_gone_is_named_but_not_one_whose_nodes_are_busy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_mqtt_end, "_GATEWAY_PATIENCE_S", 1.5)
-    monkeypatch.setattr(_mqtt_end, "_QUIET_S", 0.1)
+    monkeypatch.setattr(mqtt_end, "_GATEWAY_PATIENCE_S", 1.5)
+    monkeypatch.setattr(mqtt_end, "_QUIET_S", 0.1)
     with (
         mosquitto(tmp_path, "allow_anonymous true") as address,
         mqtt.open_carrier(address, "r", KEY, 1, PROBE) as carrier,
@@ -388,7 +388,7 @@ def test_an_exception_in_a_callback_is_told_and_ends_no_thread(tmp_path: Path, m
 def test_a_broker_that_stays_away_ends_the_run_which_can_be_resumed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_mqtt_client, "_BROKER_PATIENCE_S", 0.5)
+    monkeypatch.setattr(mqtt_client, "_BROKER_PATIENCE_S", 0.5)
     job = small_job(tmp_path)
     with ExitStack() as running:
         address = running.enter_context(mosquitto(tmp_path, "allow_anonymous true"))
@@ -410,7 +410,7 @@ def test_a_broker_that_stays_away_ends_the_run_which_can_be_resumed(
 @needs_mosquitto
 @pytest.mark.parametrize("limit", ["message_size_limit 64", "max_packet_size 64"])
 def test_a_broker_that_takes_no_frames_of_this_size(limit: str, tmp_path: Path, monkeypatch: Any) -> None:
-    monkeypatch.setattr(_mqtt_client, "_PROBE_S", 1.0)
+    monkeypatch.setattr(mqtt_client, "_PROBE_S", 1.0)
     with mosquitto(tmp_path, "allow_anonymous true", limit) as address:
         with pytest.raises(RunError, match="100 bytes.*message_size_limit.*link.mtu"):
             Client(address, "a", "b", probe_bytes=100)
@@ -418,7 +418,7 @@ def test_a_broker_that_takes_no_frames_of_this_size(limit: str, tmp_path: Path, 
 
 @needs_mosquitto
 def test_topics_that_the_broker_does_not_allow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_mqtt_client, "_PROBE_S", 1.0)
+    monkeypatch.setattr(mqtt_client, "_PROBE_S", 1.0)
     (tmp_path / "acl").write_text("topic readwrite elsewhere/#\n")
     with mosquitto(tmp_path, "allow_anonymous true", f"acl_file {tmp_path}/acl") as address:
         with pytest.raises(RunError, match="its ACL must allow these topics"):
@@ -472,7 +472,7 @@ def test_nobody_listens_there(tmp_path: Path) -> None:
 
 def test_who_listens_there_is_no_broker() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_mqtt_client, "_CONNECT_S", 0.5)
+        patch.setattr(mqtt_client, "_CONNECT_S", 0.5)
         with pytest.raises(RunError, match="it does not answer"):
             Client(Address("127.0.0.1", silent.getsockname()[1]), "a", "b", probe_bytes=PROBE)
 

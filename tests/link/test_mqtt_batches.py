@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer.errors import NodeLostError, RunError
-from gossamer.link import _mqtt_client
-from gossamer.link._mqtt_batch import pack_batches, parse_batch
+from gossamer.link import mqtt_client
 from gossamer.link.mqtt import Client, End, Gateway, MqttCarrier
+from gossamer.link.mqtt_batch import pack_batches, parse_batch
 from tests.link_fakes import KEY
 
 
@@ -181,7 +181,7 @@ def test_a_batch_waits_for_answers_and_requests_keep_their_order(linger_s, frame
 def test_a_message_that_paho_has_no_room_for_is_not_dropped_silently(monkeypatch):
     pytest.importorskip("paho.mqtt", reason="paho-mqtt is missing: pip install -e '.[emu]'")
     monkeypatch.setattr(Client, "_connect", lambda *_: None)
-    monkeypatch.setattr(_mqtt_client, "_BROKER_PATIENCE_S", 0.05)
+    monkeypatch.setattr(mqtt_client, "_BROKER_PATIENCE_S", 0.05)
     client = Client(SimpleNamespace(user=None, tls=False), "run", "end", probe_bytes=None)
     client._mqtt.max_queued_messages_set(1)
     client.publish("a", b"queued while the broker is away")

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._util.broker import Address
 from gossamer.errors import RunError
-from gossamer.link import _mqtt_end, broker
+from gossamer.link import broker, mqtt_end
 from gossamer.link.mqtt import Client, End
+from gossamer.util.broker import Address
 from tests.link.test_mqtt import MOSQUITTO, PROBE, ends, mosquitto, needs_mosquitto, receive, until
 from tests.link_fakes import KEY
 
@@ -91,7 +91,7 @@ def test_a_link_that_is_cut_in_a_burst(tmp_path: Path) -> None:
 
 
 def test_a_queue_that_is_full_and_drops_silently(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_mqtt_end, "_QUIET_S", 0.2)
+    monkeypatch.setattr(mqtt_end, "_QUIET_S", 0.2)
     limits = ("max_inflight_messages 1", "max_queued_messages 50")
     with mosquitto(tmp_path, "allow_anonymous true", *limits) as address, ends(address) as (coordinator, gateway):
         coordinator.send(0, BURST)
@@ -115,7 +115,7 @@ def test_a_client_that_takes_our_name(tmp_path: Path) -> None:
 
 def test_an_end_that_was_stopped_for_longer_than_the_broker_waits(tmp_path: Path) -> None:
     code = (
-        "import sys; from gossamer.link import mqtt; from gossamer._util.broker import Address\n"
+        "import sys; from gossamer.link import mqtt; from gossamer.util.broker import Address\n"
         "from gossamer.link import _mqtt_client; _mqtt_client._KEEPALIVE_S = 1\n"
         "client = mqtt.Client(Address('127.0.0.1', int(sys.argv[1])), 'a', 'gateway', probe_bytes=9)\n"
         f"end = mqtt.End(client, 'out', 1, {KEY!r})\n"

@@ -7,10 +7,10 @@ import time
 
 import pytest
 
-from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from gossamer.errors import RunError
-from gossamer.link._mqtt_client import _tls_refusal
 from gossamer.link.mqtt import Client
+from gossamer.link.mqtt_client import _tls_refusal
+from gossamer.util.broker import CA_FILE_VARIABLE, PASSWORD_VARIABLE, Address
 from tests.link.test_mqtt import mosquitto, needs_mosquitto
 
 pytest.importorskip("paho.mqtt.client", reason="paho-mqtt is missing: pip install -e '.[emu]'")
@@ -57,7 +57,7 @@ def test_a_broker_that_returns_with_other_settings(tmp_path, monkeypatch, change
             while time.monotonic() < deadline_s:
                 client.take(0.1)
         client.close()
-        monkeypatch.setattr("gossamer.link._mqtt_client._CONNECT_S", 60.0)
+        monkeypatch.setattr("gossamer.link.mqtt_client._CONNECT_S", 60.0)
         began_s = time.monotonic()
         with pytest.raises(RunError, match=words):
             Client(address, "a", "b", probe_bytes=None)

@@ -9,12 +9,12 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer._network.frames import FrameTable, joined, with_duplicates
-from gossamer._network.mobility import RandomWaypoints
-from gossamer._network.presence import AlwaysThere, Presence
-from gossamer._network.radio import Radio
-from gossamer._network.shaping import ROUTE, LinkModel
 from gossamer.experiment import FieldSection
+from gossamer.network.frames import FrameTable, joined, with_duplicates
+from gossamer.network.mobility import RandomWaypoints
+from gossamer.network.presence import AlwaysThere, Presence
+from gossamer.network.radio import Radio
+from gossamer.network.shaping import ROUTE, LinkModel
 from tests.link_fakes import small_job
 
 FRAME_BYTES = 500

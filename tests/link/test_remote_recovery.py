@@ -6,8 +6,8 @@ import pytest
 
 from gossamer.errors import NodeLostError
 from gossamer.link import Coordinator, Patience
-from gossamer.link._remote_recovery import RemoteRecovery
 from gossamer.link.remote_place import RemotePlace
+from gossamer.link.remote_recovery import RemoteRecovery
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim.host import HostPlace
 from tests.link.test_checkpoints import Killer, assert_resumes, assert_simulated, crash_after, job_of, slots

@@ -8,7 +8,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import NodeLostError, RunError
-from gossamer.link._checkpoints import RunIdentity
+from gossamer.link.checkpoints import RunIdentity
 from gossamer.twin_sim.host import HostPlace
 from tests.link.test_checkpoints import Killer, assert_resumes, crash_after, job_of, slots
 from tests.link.test_returning_nodes import Troubled

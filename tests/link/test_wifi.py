@@ -10,12 +10,12 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._network.frames import FrameTable, joined
-from gossamer._network.presence import Presence
-from gossamer._network.shaping import ROUTE
 from gossamer.experiment import load_experiment
-from gossamer.experiment._setup import sends_over_wifi
+from gossamer.experiment.setup import sends_over_wifi
 from gossamer.link.free import medium_of
+from gossamer.network.frames import FrameTable, joined
+from gossamer.network.presence import Presence
+from gossamer.network.shaping import ROUTE
 from tests.archives import unpack
 from tests.link.test_radio import Sleepers, routes
 from tests.link_fakes import small_job

@@ -14,11 +14,11 @@ import gossamer as gs
 from gossamer import twin_sim
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, RulesPolicy, idle_options, load_experiment, shared_idle_options
-from gossamer.experiment._policies import BuiltInPolicy
 from gossamer.experiment._sections import ScheduleSection
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.experiment.policies import BuiltInPolicy
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of
 from tests.messages import mentions

@@ -12,9 +12,9 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._assumptions import ASSUMPTIONS, assumed_by
 from gossamer.experiment._load import _CHOICES
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.experiment.assumptions import ASSUMPTIONS, assumed_by
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of
 from tests.conformance.test_equal import first_difference

@@ -5,7 +5,7 @@ import io
 import pytest
 
 from gossamer.models.files import BLOCK_ROWS, Findings, RaggedError, find_sheet, find_text, sheet_table
-from gossamer.models.files._integers import parse_integers
+from gossamer.models.files.integers import parse_integers
 
 ROWS = [(str(number), f"-{number % 7}.5", "") for number in range(2 * BLOCK_ROWS + 20)]
 LATE = 2 * BLOCK_ROWS + 10  # The second block is regular, and this row is in the third.
@@ -87,5 +87,5 @@ def test_other_text_is_not_taken_for_whole_numbers(line):
 
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
 def test_rows_do_not_depend_on_where_the_chunks_of_the_text_end(line_end, monkeypatch):
-    monkeypatch.setattr("gossamer.models.files._blocks._CHUNK_LETTERS", 37)
+    monkeypatch.setattr("gossamer.models.files.blocks._CHUNK_LETTERS", 37)
     assert read("1,2,très", line_end=line_end) == expected(("1", "2", "très"))

@@ -20,7 +20,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
-from gossamer.twin_emu._clusters.manifest import _travelling
+from gossamer.twin_emu.clusters.manifest import _travelling
 
 # Images are 80 x 40, and the grid has 2 x 4 cells of 20 x 20. A box is x, y, width and height.
 CAT, DOG = ("cat", [62, 2, 16, 12]), ("dog", [4, 24, 10, 10])

@@ -13,7 +13,7 @@ from scipy import ndimage
 
 from gossamer import models
 from gossamer.errors import ExperimentError, GossamerError
-from gossamer.models import _made, data
+from gossamer.models import data, made
 from tests.models import load_or_skip
 
 
@@ -138,12 +138,12 @@ def test_mnist_1d_follows_the_recipe() -> None:
     """Against its steps one by one: pad, stretch, scale, rotate, noise where nothing is drawn, noise, shear, shrink."""
     random = np.random.default_rng(1)
     count = 50
-    templates, pad = _made._templates()[random.integers(0, 10, count)], random.integers(36, 61, count)
+    templates, pad = made._templates()[random.integers(0, 10, count)], random.integers(36, 61, count)
     assert (templates[:, 0] == 0).all() and templates.std(axis=1) * 6 == pytest.approx(1)
     scale, shear = random.uniform(0.8, 1.2, count), random.uniform(-0.375, 0.375, count)
     shift = random.integers(0, 48, count)
     smooth, rough = random.standard_normal((2, count, 72))
-    found = _made.lines(templates, pad, scale, shift, smooth, rough, shear)
+    found = made.lines(templates, pad, scale, shift, smooth, rough, shear)
     for n in range(count):
         padded = np.concatenate([templates[n] + 1e-8, np.zeros(pad[n])])
         x = np.interp(np.linspace(0, 1, 72), np.linspace(0, 1, len(padded)), padded) * scale[n]

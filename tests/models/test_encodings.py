@@ -8,10 +8,10 @@ import tracemalloc
 
 import pytest
 
-from gossamer._util.decoding import decode_text, read_piece
 from gossamer.errors import RunError
-from gossamer.fleet._traces.entries import Entry
+from gossamer.fleet.traces.entries import Entry
 from gossamer.models.files import Findings, UnreadableError, find_text, start_of
+from gossamer.util.decoding import decode_text, read_piece
 from tests.messages import mentions
 from tests.models.test_makers_logs import assert_all_rows, lines, reading_of
 

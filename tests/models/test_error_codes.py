@@ -11,15 +11,15 @@ import pytest
 from sklearn.datasets import load_breast_cancer, load_diabetes, load_digits, load_wine
 
 import gossamer as gs
-from gossamer._exporting._scaling import scaled_as_in_c
-from gossamer._exporting.trained import Trained
-from gossamer._util.interface import Interface
 from gossamer.cli import main
 from gossamer.experiment import DataSection
-from gossamer.experiment._trained_scaling import TrainedScaling
+from gossamer.experiment.trained_scaling import TrainedScaling
+from gossamer.exporting.scaling import scaled_as_in_c
+from gossamer.exporting.trained import Trained
 from gossamer.models import files
-from gossamer.models._error_codes import code_limits, codes_by_column, error_codes
+from gossamer.models.error_codes import code_limits, codes_by_column, error_codes
 from gossamer.native import FIRMWARE
+from gossamer.util.interface import Interface
 from tests.archives import unpack
 from tests.messages import mentions
 

@@ -13,8 +13,8 @@ from PIL import Image
 
 import gossamer as gs
 from gossamer import models
-from gossamer._api._datasets import without_datasets
-from gossamer._api._given import as_files
+from gossamer.api.datasets import without_datasets
+from gossamer.api.given import as_files
 from gossamer.job import Job
 from tests.messages import mentions
 

@@ -9,13 +9,13 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._fitting.from_data import data_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump, load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._new.tables import deal, read_tables
-from gossamer.fleet._traces.sample_files import read_sample_files
+from gossamer.fitting.from_data import data_problem
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.new.tables import deal, read_tables
+from gossamer.fleet.traces.sample_files import read_sample_files
 from gossamer.runs.watching import Terminal
 from tests.messages import mentions
 from tests.new.test_guesses import write

@@ -12,9 +12,9 @@ import pytest
 from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment
-from gossamer.experiment._named_files import with_files
-from gossamer.experiment._patterns import matching
-from gossamer.models.files._dates import day_order, seconds_of_day, unix_time
+from gossamer.experiment.named_files import with_files
+from gossamer.experiment.patterns import matching
+from gossamer.models.files.dates import day_order, seconds_of_day, unix_time
 from tests.messages import mentions
 
 CLASSES = [0, 1, 2, 2, 1, 0, 1, 0, 2, 1] * 2

@@ -14,11 +14,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.check import check
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import host
+from gossamer.codegen.inspection.check import check
 from gossamer.codegen.program import Settings
-from gossamer.models._tensorflow import tensorflow
+from gossamer.models.tensorflow import tensorflow
 from tests.messages import mentions
 
 pytestmark = pytest.mark.skipif(

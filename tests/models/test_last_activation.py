@@ -7,7 +7,7 @@ import pytest
 from sklearn.datasets import load_breast_cancer
 
 import gossamer as gs
-from gossamer._api._given import as_files, written
+from gossamer.api.given import as_files, written
 from gossamer.runs.jobs import prepare
 from tests.messages import mentions
 from tests.taken import OTHERS

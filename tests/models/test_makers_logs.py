@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from gossamer.experiment import DataSection, _data_formats, complete_data
+from gossamer.experiment import DataSection, complete_data, data_formats
 from gossamer.models.files import Raw, bare, read
 from tests.messages import mentions
 
@@ -138,7 +138,7 @@ def test_a_format_needs_only_its_reader_and_a_line(tmp_path, monkeypatch):
         return Raw(np.array([row[:2] for row in rows], float), ["x", "y"], [row[2] for row in rows])
 
     monkeypatch.setitem(sys.modules, "gossamer.models.files._slashes", SimpleNamespace(read_table=read_table))
-    monkeypatch.setitem(_data_formats.FORMATS, "slashes", _data_formats.Format(frozenset(), (".sl",), "_slashes"))
+    monkeypatch.setitem(data_formats.FORMATS, "slashes", data_formats.Format(frozenset(), (".sl",), "_slashes"))
     text = lines("{a}/{b}/{name}")
     assert_all_rows(*reading_of(tmp_path, {"a.sl": text[:9], "b.sl": text[9:]}))
-    assert _data_formats.is_table_name("a.sl") and not _data_formats.is_table_name("notes.txt")
+    assert data_formats.is_table_name("a.sl") and not data_formats.is_table_name("notes.txt")

@@ -12,7 +12,7 @@ from PIL import Image
 
 from gossamer import models
 from gossamer.experiment import load_experiment
-from gossamer.models.files._pictures import pixels_of
+from gossamer.models.files.pictures import pixels_of
 from tests.models.test_boxes import coco, write
 
 LEVELS = np.tile(np.array([0, 0, 100, 255], np.uint8), (4, 1))

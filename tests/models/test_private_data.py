@@ -11,7 +11,7 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer.codegen._quantization.from_job import calibration_samples
+from gossamer.codegen.quantization.from_job import calibration_samples
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.job import Job

@@ -12,7 +12,7 @@ import pytest
 from sklearn.datasets import load_breast_cancer
 
 import gossamer as gs
-from gossamer._api._models import take
+from gossamer.api.models import take
 from tests.messages import mentions
 from tests.taken import OTHERS, computed
 

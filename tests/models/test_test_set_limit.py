@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer.experiment import _data, dump, load_experiment
+from gossamer.experiment import data, dump, load_experiment
 from gossamer.models import partition
 
 TABLES: dict[str, Any] = {
@@ -46,7 +46,7 @@ def test_the_sample_has_every_class_and_depends_only_on_the_seed() -> None:
 
 def test_the_automatic_limit_draws_too(monkeypatch: pytest.MonkeyPatch) -> None:
     drawn = labels()
-    monkeypatch.setattr(_data, "_TESTS_MAX", 80)
+    monkeypatch.setattr(data, "_TESTS_MAX", 80)
     Path("e.toml").write_text(dump(TABLES).replace("test_max = 40", ""))
     assert labels() == drawn
 

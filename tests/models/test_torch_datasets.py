@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._api._datasets import without_datasets
+from gossamer.api.datasets import without_datasets
 from gossamer.errors import ExperimentError
 from gossamer.models import torch_datasets
 

@@ -7,8 +7,8 @@ import pytest
 from sklearn.datasets import load_breast_cancer, load_diabetes, load_digits
 
 import gossamer as gs
-from gossamer.experiment._trained_scaling import brings_scaling
-from gossamer.models._axes import axes_contradict
+from gossamer.experiment.trained_scaling import brings_scaling
+from gossamer.models.axes import axes_contradict
 
 X, Y = load_diabetes(return_X_y=True, scaled=False)
 HERE, THERE = Y < 200, Y > 130  # The two sites have other means and spreads.

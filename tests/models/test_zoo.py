@@ -14,10 +14,10 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen._tools import cards
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Program, Settings
 from gossamer.errors import GossamerError
 from gossamer.models import quantize, train, zoo

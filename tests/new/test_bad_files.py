@@ -13,7 +13,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.models.files import _bytes
+from gossamer.models.files import bytes as bytes_module
 from tests.messages import mentions
 
 CAPPED = """
@@ -54,12 +54,12 @@ def test_oversized_input_is_refused_under_caps(tmp_path):
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress])
 def test_a_file_may_have_exactly_the_limit(pack, tmp_path, monkeypatch):
-    monkeypatch.setattr(_bytes, "BYTES_MAX", 1000)
+    monkeypatch.setattr(bytes_module, "BYTES_MAX", 1000)
     (tmp_path / "a").write_bytes(pack(bytes(1000)))
-    _bytes.check_size(tmp_path / "a")
+    bytes_module.check_size(tmp_path / "a")
     (tmp_path / "a").write_bytes(pack(bytes(1001)))
     with pytest.raises(RunError, match="1,000 bytes"):
-        _bytes.check_size(tmp_path / "a")
+        bytes_module.check_size(tmp_path / "a")
 
 
 @pytest.mark.parametrize(

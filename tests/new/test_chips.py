@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._new.chips import fit_chips
-from gossamer.fleet._scoring.score import Confusion, Score
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.new.chips import fit_chips
+from gossamer.fleet.scoring.score import Confusion, Score
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.nn import F32
 
 pytestmark = pytest.mark.long
@@ -91,7 +91,7 @@ def test_a_tables_weights_are_learned_before_keep_is_lowered_and_blank_boards_ho
         right = Confusion(windows=Counter({(label, label): 30 for label in range(10)}))
         return [Score(confusion=right)], np.zeros(fleet.rules.network.parameters, np.float32)
 
-    monkeypatch.setattr("gossamer.fleet._new.table_preview.try_project", simulate)
+    monkeypatch.setattr("gossamer.fleet.new.table_preview.try_project", simulate)
     labels = np.arange(1500) % 10
     table = np.c_[np.random.default_rng(0).normal(size=(1500, 64)) + 9 * np.eye(64)[labels], labels]
     header = ",".join([*(f"f{column}" for column in range(64)), "label"])

@@ -13,7 +13,7 @@ from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.place import STATES
 from gossamer.record import read_run
-from gossamer.runs._judging import boards
+from gossamer.runs.judging import boards
 from tests.messages import mentions
 from tests.new.workflows import change, commands, edit_experiment
 

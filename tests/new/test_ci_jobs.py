@@ -13,11 +13,11 @@ import pydantic_core
 import pytest
 import yaml
 
-from gossamer._starters import STARTS
-from gossamer._util.pins import constraints
 from gossamer.cli import main
-from gossamer.hil._idf import idf
-from gossamer.runs import _workflow as ci
+from gossamer.hil.idf import idf
+from gossamer.runs import workflow as ci
+from gossamer.starters import STARTS
+from gossamer.util.pins import constraints
 from tests.messages import mentions
 from tests.new.workflows import change, commands
 from tests.testing.projects import run_pytest

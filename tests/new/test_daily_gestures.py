@@ -8,15 +8,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._results.classes import ClassScores
 from gossamer.cli import main
-from gossamer.cli._new_signals import _choose_network, _false_alarms, _repeats, _rest_notes
+from gossamer.cli.new_signals import _choose_network, _false_alarms, _repeats, _rest_notes
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._new.signals import (
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.new.signals import (
     Plan,
     Preview,
     Request,
@@ -27,23 +26,24 @@ from gossamer.fleet._new.signals import (
     windows,
     write_trace,
 )
-from gossamer.fleet._new.signals.logs import held_out_passages, training_passages
-from gossamer.fleet._new.signals.movement import _periodic, _turned, movements
-from gossamer.fleet._new.signals.recordings import Signals
-from gossamer.fleet._new.signals.sensor import Sensor
-from gossamer.fleet._new.signals.spacing import movement_in, quickest_repeat, spacing_of
-from gossamer.fleet._new.signals.splitting import hold_out_events
-from gossamer.fleet._new.signals.traces import as_trace, held_out_events
-from gossamer.fleet._new.signals.writing import write_fleet_file
-from gossamer.fleet._new.tables import write_weights
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._scoring.guesses import Mistake
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.new.signals.logs import held_out_passages, training_passages
+from gossamer.fleet.new.signals.movement import _periodic, _turned, movements
+from gossamer.fleet.new.signals.recordings import Signals
+from gossamer.fleet.new.signals.sensor import Sensor
+from gossamer.fleet.new.signals.spacing import movement_in, quickest_repeat, spacing_of
+from gossamer.fleet.new.signals.splitting import hold_out_events
+from gossamer.fleet.new.signals.traces import as_trace, held_out_events
+from gossamer.fleet.new.signals.writing import write_fleet_file
+from gossamer.fleet.new.tables import write_weights
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.scoring.guesses import Mistake
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
+from gossamer.fleet.weights.starting import image_of
 from gossamer.models.files import Recording
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.results.classes import ClassScores
+from gossamer.spec.spotting import UNKNOWN
 from tests.messages import mentions
 from tests.new.signals import HEADER, gesture, lines, write, write_blocks
 from tests.new.test_signals import plan_of, write_log

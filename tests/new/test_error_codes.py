@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.row_tables import outdated_scaling, row_scaling
-from gossamer.fleet._new.quantity_preview import wider_scaling
-from gossamer.fleet._scoring.errors import reference_errors
-from gossamer.fleet._traces.targets import full_rows
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.row_tables import outdated_scaling, row_scaling
+from gossamer.fleet.new.quantity_preview import wider_scaling
+from gossamer.fleet.scoring.errors import reference_errors
+from gossamer.fleet.traces.targets import full_rows
 from tests.messages import mentions
 from tests.models.test_error_codes import CELSIUS, FAILED, HUMIDITY, ROOM, ROW, STATE, coded, write
 

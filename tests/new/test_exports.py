@@ -9,16 +9,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._util import memory, progress
-from gossamer._util.progress import showing_progress
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._new.signals import Request, read_signals, reading
-from gossamer.fleet._new.tables import read_tables
-from gossamer.fleet._traces.folders import list_recordings
-from gossamer.models.files import Findings, _csv, start_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.new.signals import Request, read_signals, reading
+from gossamer.fleet.new.tables import read_tables
+from gossamer.fleet.traces.folders import list_recordings
+from gossamer.models.files import Findings, csv, start_of
+from gossamer.util import memory, progress
+from gossamer.util.progress import showing_progress
 from tests.messages import mentions
 from tests.models.test_kept_tables import refusal, table
 from tests.new.signals import HEADER, gesture, lines, write
@@ -320,8 +320,8 @@ def test_a_table_is_parsed_once_with_progress(monkeypatch, capsys):
     rows = (f"{row * 7 % 11}.5,esp,{'xy'[row % 2]}" for row in range(3000))
     write(Path("t.csv"), rows, "a,device,label")
     monkeypatch.setattr(progress, "_FEW_LINES", 3000)
-    tables, original = [], _csv._Table
-    monkeypatch.setattr(_csv, "_Table", lambda *arguments: tables.append(1) or original(*arguments))
+    tables, original = [], csv._Table
+    monkeypatch.setattr(csv, "_Table", lambda *arguments: tables.append(1) or original(*arguments))
     with showing_progress(every_s=0):
         samples = read_tables([Path("t.csv")], None)
     assert samples.x[:, 0].tolist() == [row * 7 % 11 + 0.5 for row in range(3000)] and not samples.groups.any()
@@ -352,7 +352,7 @@ def test_swap_and_a_containers_limit_count(limits, fits, free_memory):
 
 def test_what_does_not_fit_the_memory_is_refused_unread(free_memory, monkeypatch, tmp_path):
     free_memory(20_000)
-    monkeypatch.setattr(_csv, "_Table", None)
+    monkeypatch.setattr(csv, "_Table", None)
     text = "a,b,label\n" + "1.5,2.5,x\n3.5,4.5,y\n" * 200_000  # 400,000 rows of 40 bytes, and numbers of 18
     said = refusal(tmp_path, {"t.csv": text}, nodes=8)
     assert mentions(said, "t.csv", "memory", "30 MB", "fewer of its samples") and "nodes" not in said

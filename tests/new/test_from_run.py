@@ -13,10 +13,10 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._weights.starting import read_given
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.weights.starting import read_given
 from gossamer.rules import load
 from tests.messages import mentions
 from tests.new.signals import CONVOLUTION, shakes

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._new.tables import deal, read_tables
-from gossamer.fleet._scoring.score import Confusion, Score
-from gossamer.fleet._scoring.score_table import score_notes
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.new.tables import deal, read_tables
+from gossamer.fleet.scoring.score import Confusion, Score
+from gossamer.fleet.scoring.score_table import score_notes
 from tests.messages import mentions
 
 ROW = np.arange(120)

@@ -13,17 +13,17 @@ from sklearn.metrics import balanced_accuracy_score, confusion_matrix
 
 import gossamer as gs
 from gossamer import models
-from gossamer._results.classes import ClassScores, stored_class_scores
 from gossamer.cli import main
-from gossamer.cli._new_tables import _offer_forest
+from gossamer.cli.new_tables import _offer_forest
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._new.tables import deal, read_tables, thinned
-from gossamer.fleet._scoring.score import Confusion, Score
-from gossamer.fleet._scoring.score_table import score_notes
-from gossamer.fleet._traces.rows import NOBODY
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.new.tables import deal, read_tables, thinned
+from gossamer.fleet.scoring.score import Confusion, Score
+from gossamer.fleet.scoring.score_table import score_notes
+from gossamer.fleet.traces.rows import NOBODY
 from gossamer.models.files import Order, choose_tests
+from gossamer.results.classes import ClassScores, stored_class_scores
 from tests.messages import mentions
 from tests.new.test_guesses import write
 

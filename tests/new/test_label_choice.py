@@ -7,10 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._system import system
-from gossamer.cli import _new, main
+from gossamer.cli import main
+from gossamer.cli import new as new_module
 from gossamer.errors import GossamerError
-from gossamer.fleet._new.tables import LabelChoice, read_tables
+from gossamer.fleet.new.tables import LabelChoice, read_tables
+from gossamer.system import system
 from tests.messages import mentions
 from tests.new.test_guesses import NOISE, ROW, SHUFFLED, write
 
@@ -25,7 +26,7 @@ def _without_learning(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(system, "is_in_background", lambda: False)
     for name in "learn_tables", "learn_quantity", "learn_signals":
-        monkeypatch.setattr(_new, name, lambda *arguments, **options: [])
+        monkeypatch.setattr(new_module, name, lambda *arguments, **options: [])
     write("soil.csv", "site,raw,noise,moisture", SITE, RAW, NOISE, MOISTURE)
 
 

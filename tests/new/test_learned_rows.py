@@ -15,13 +15,13 @@ import pytest
 from gossamer import try_fleet
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.row_tables import row_traces
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._new.tables import read_tables
-from gossamer.fleet._traces.trace import NOBODY
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.row_tables import row_traces
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.new.tables import read_tables
+from gossamer.fleet.traces.trace import NOBODY
+from gossamer.fleet.weights.starting import image_of
 from tests.messages import mentions
 
 pytestmark = pytest.mark.long

@@ -12,11 +12,11 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import DataSection, complete_data
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.traces import TracesSection
-from gossamer.fleet._new.signals import Request, make_plan, read_signals
-from gossamer.fleet._new.tables import read_tables
-from gossamer.fleet._traces.reading import Wanted, read_recording
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.traces import TracesSection
+from gossamer.fleet.new.signals import Request, make_plan, read_signals
+from gossamer.fleet.new.tables import read_tables
+from gossamer.fleet.traces.reading import Wanted, read_recording
 from gossamer.models.files import evidence, headers, read
 from tests.messages import mentions
 from tests.new.signals import gesture

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import _starters as starts
-from gossamer._starters import STARTS
+from gossamer import starters as starts
 from gossamer.cli import main
 from gossamer.record import read_run
+from gossamer.starters import STARTS
 
 # The other starters are tested in tests/fleet/esp_idf/test_starters.py and test_tables.py.
 PLAIN = [kind for kind, start in STARTS.items() if not (start.board or start.takes_tables)]

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 from sklearn.neural_network import MLPClassifier
 
-from gossamer.fleet._new.signals.perceptron import Perceptron
-from gossamer.fleet._new.signals.sensor import channel_medians
+from gossamer.fleet.new.signals.perceptron import Perceptron
+from gossamer.fleet.new.signals.sensor import channel_medians
 
 
 @pytest.mark.parametrize(("widths", "count"), [([11, 6, 2], 430), ([11, 6, 3], 401), ([7, 9, 5, 12], 150)])

@@ -10,10 +10,10 @@ from sklearn.datasets import load_diabetes
 
 import gossamer
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._new.quantity_preview import feature_bytes
-from gossamer.fleet._scoring.errors import Estimates, error_warnings
-from gossamer.fleet._traces.targets import full_rows
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.new.quantity_preview import feature_bytes
+from gossamer.fleet.scoring.errors import Estimates, error_warnings
+from gossamer.fleet.traces.targets import full_rows
 from tests.messages import mentions
 from tests.new.test_quantity import write
 
@@ -79,7 +79,7 @@ def test_pooled_weights_that_fail_on_the_test_rows_are_not_used(capfd, monkeypat
     def silent_network(given, taught):
         return replace(given, weights=np.zeros_like(given.weights))
 
-    monkeypatch.setattr("gossamer.fleet._new.pooled_regression.pooled_weights", silent_network)
+    monkeypatch.setattr("gossamer.fleet.new.pooled_regression.pooled_weights", silent_network)
     assert main(["new", "p", "--from", "arduino", "battery.csv", "--label", "minutes"]) == 0
     said = capfd.readouterr().out
     assert "fails on the test rows" in said and "start from what they learned together" in said

@@ -16,12 +16,12 @@ from sklearn.linear_model import LinearRegression
 import gossamer
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.regression import answers_to
-from gossamer.fleet._new.quantity_preview import is_linear, wider_scaling
-from gossamer.fleet._new.tables import deal, read_tables
-from gossamer.fleet._traces.targets import full_rows
-from gossamer.fleet._weights.starting import read_given
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.regression import answers_to
+from gossamer.fleet.new.quantity_preview import is_linear, wider_scaling
+from gossamer.fleet.new.tables import deal, read_tables
+from gossamer.fleet.traces.targets import full_rows
+from gossamer.fleet.weights.starting import read_given
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
 

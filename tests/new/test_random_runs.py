@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._api._try import try_request
+from gossamer.api.fleet_trial import try_request
 from gossamer.cli import main
-from gossamer.fleet._trial.narration import BURST_EVENT
-from gossamer.fleet._trial.trial import try_boards
+from gossamer.fleet.trial.narration import BURST_EVENT
+from gossamer.fleet.trial.trial import try_boards
 
 RULES = Path(__file__).parents[2] / "examples/rules"
 POLICIES = (

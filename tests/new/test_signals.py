@@ -16,13 +16,13 @@ from threadpoolctl import threadpool_info
 import gossamer
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._new.signals import Plan, Request, make_plan, read_signals
-from gossamer.fleet._new.signals.traces import write_traces
-from gossamer.fleet._new.signals.writing import _model_lines
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.new.signals import Plan, Request, make_plan, read_signals
+from gossamer.fleet.new.signals.traces import write_traces
+from gossamer.fleet.new.signals.writing import _model_lines
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
+from gossamer.spec.spotting import UNKNOWN
 from tests.new.signals import HEADER, gesture, lines, write, write_blocks
 from tests.outside import outside
 

@@ -8,7 +8,7 @@ from sklearn.datasets import load_diabetes, load_wine
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._new.tables import deal, read_tables
+from gossamer.fleet.new.tables import deal, read_tables
 from tests.messages import mentions
 from tests.new.test_guesses import write
 

@@ -14,15 +14,15 @@ import numpy as np
 import pytest
 
 from gossamer import try_fleet
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.memory import check_fit
-from gossamer.fleet._new.tables import BoardTables, deal, read_tables
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.memory import check_fit
+from gossamer.fleet.new.tables import BoardTables, deal, read_tables
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.image import parse_image
+from gossamer.starters import begin
 from tests.messages import mentions
 
 LABELS = np.random.default_rng(2).permutation(np.arange(30) % 3).tolist()

@@ -10,8 +10,8 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._new.signals import Request, make_plan, read_signals
-from gossamer.fleet._new.signals.pauses import find_movements
+from gossamer.fleet.new.signals import Request, make_plan, read_signals
+from gossamer.fleet.new.signals.pauses import find_movements
 from tests.messages import mentions
 from tests.new.signals import HEADER, gesture, lines, write, write_blocks
 

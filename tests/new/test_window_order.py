@@ -11,7 +11,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
-from gossamer.fleet._config.fleet import load_fleet, load_stored_fleet
+from gossamer.fleet.config.fleet import load_fleet, load_stored_fleet
 from gossamer.models import deal
 from tests.new.signals import CONVOLUTION, shakes
 

@@ -11,14 +11,14 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._new.signals import rehearsed_windows
-from gossamer.fleet._new.signals.training import Samples
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.new.signals import rehearsed_windows
+from gossamer.fleet.new.signals.training import Samples
+from gossamer.fleet.weights.starting import image_of
 from tests.messages import mentions
 from tests.new.signals import write_blocks
 
@@ -110,7 +110,7 @@ def test_the_rows_of_a_table_reach_the_image_but_not_git_and_a_clone_warns(capsy
 
 @pytest.mark.parametrize(("options", "helps"), [("--spare o", True), ("--spare o --blank", False), ("", False)])
 def test_a_spare_gesture_brings_a_hint(options: str, helps: bool, capsys, monkeypatch) -> None:
-    monkeypatch.setattr("gossamer.cli._new.learn_signals", lambda *arguments, with_samples: [])
+    monkeypatch.setattr("gossamer.cli.new.learn_signals", lambda *arguments, with_samples: [])
     said = gossamer(capsys, f"new p -v --from arduino {write_blocks(Path('in'))} {options}")
     assert ("--with-samples" in said) == mentions(said, "hint", "spare class", "can read") == helps
 

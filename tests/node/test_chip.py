@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.native import CHECKED, FIRMWARE, find_compiler
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from tests.builds import both_builds
 from tests.node.test_flash import WARNINGS
 

@@ -16,7 +16,7 @@ from gossamer.codegen.experiment import export_experiment
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.native import FIRMWARE, core_sources, executable, find_compiler, shared_library
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.place import Row
 from gossamer.spec.constants import CONFIG_WORDS, CORE_ERRORS
 from gossamer.twin_sim import host

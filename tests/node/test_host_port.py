@@ -19,7 +19,7 @@ import pytest
 
 from gossamer import native
 from gossamer.job import Job
-from gossamer.native._rules import rules_sources
+from gossamer.native.rules import rules_sources
 from gossamer.spec.constants import COORDINATOR, METRIC_WORDS, MessageType
 from gossamer.spec.image import shard_bytes
 from gossamer.spec.messages import Hello, Metrics, Peers, Provision, Segment

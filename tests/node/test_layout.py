@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from gossamer._bundling import with_includes
+from gossamer.bundling import with_includes
 from gossamer.native import FIRMWARE, core_sources
 
 NODE = FIRMWARE / "node"

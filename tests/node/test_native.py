@@ -22,7 +22,7 @@ from gossamer.native import (
     shared_library,
     shared_path,
 )
-from gossamer.native._flags import LINE_TABLES
+from gossamer.native.flags import LINE_TABLES
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
 

@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 from gossamer.spec import rng
 from gossamer.spec.constants import CONFIG_WORDS, LayerKind, Stream
 from gossamer.spec.nn import Dropout, Model
-from gossamer.spec.nn._recompute import best_cuts, recomputed_layers
-from gossamer.spec.nn._train import train_batch
+from gossamer.spec.nn.recompute import best_cuts, recomputed_layers
+from gossamer.spec.nn.train import train_batch
 from tests.conformance.random_models import branching_network
 from tests.node import naive
 from tests.node.naive_nn import Axis, Layer, Net, Shape, dense, model_words, perceptron

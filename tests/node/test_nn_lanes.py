@@ -8,7 +8,7 @@ from functools import cache
 import numpy as np
 import pytest
 
-from gossamer.spec.nn._train import train_batch
+from gossamer.spec.nn.train import train_batch
 from tests.conformance.random_models import branching_network
 from tests.node import naive
 from tests.node.naive_nn import dense, model_words

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.spec.constants import CONFIG_WORDS
 from gossamer.spec.nn import Model
-from gossamer.spec.nn._train import Network, forward, train_batch
+from gossamer.spec.nn.train import Network, forward, train_batch
 from tests.node.naive_nn import model_words, perceptron
 from tests.node.nn_cases import FLOAT, U8
 from tests.node.parts import load

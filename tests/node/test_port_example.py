@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.native import FIRMWARE, core_sources, shared_library
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.spec.constants import CORE_ERRORS
 
 pytestmark = pytest.mark.long

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.native import FIRMWARE, find_compiler
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 
 FOLDERS = (
     *(f"node/{name}" for name in ("base", "exchange", "methods", "nn", "rules", "wire")),

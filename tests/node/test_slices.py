@@ -7,9 +7,9 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer.spec._slices import cut_slices
 from gossamer.spec.constants import Pace, PolicyKind, Robust, Unit
 from gossamer.spec.settings import Settings
+from gossamer.spec.slices import cut_slices
 from gossamer.spec.units import Units
 from tests.node.probe import FRAME, OK, Node, words
 from tests.node.test_node_fuzz import P, damage, data_frame, dropped, opened, segment

@@ -10,27 +10,27 @@ import pytest
 
 from gossamer import models
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image import memory
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._twin.boards import build_board
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image import memory
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.twin.boards import build_board
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP
 from gossamer.native import (
     FAST,
     FIRMWARE,
     _build,
-    _core,
-    _plan,
-    _units,
     available,
+    core,
     core_sources,
     find_compiler,
+    plan,
     shared_path,
+    units,
 )
 from gossamer.native._compiler import BuildError, find_zig
-from gossamer.native._flags import FREESTANDING
-from gossamer.native._units import GROUPS, SINGLE_LEVELS, members, tuning_flags, units_of
-from gossamer.spec._roles import Method, Roles
+from gossamer.native.flags import FREESTANDING
+from gossamer.native.units import GROUPS, SINGLE_LEVELS, members, tuning_flags, units_of
+from gossamer.spec.roles import Method, Roles
 from gossamer.twin_sim import build_core, host
 
 pytestmark = pytest.mark.skipif(not available(), reason="no C compiler here")
@@ -83,10 +83,10 @@ def calls(tmp_path, monkeypatch):
     compiler = Calls(tmp_path)
     monkeypatch.setenv("CC", str(compiler.path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    for module in _core, _plan, memory:
+    for module in core, plan, memory:
         monkeypatch.setattr(module, "shared_library", lambda *given, **_: shared_path(*given[:2], given[3]))
-    monkeypatch.setattr(_core, "library", _core.library.__wrapped__)
-    monkeypatch.setattr(_core, "_loaded", set())
+    monkeypatch.setattr(core, "library", core.library.__wrapped__)
+    monkeypatch.setattr(core, "_loaded", set())
     monkeypatch.setattr(host, "node_program", host.node_program.__wrapped__)
     return compiler
 
@@ -107,7 +107,7 @@ def test_the_simulator_host_processes_boards_and_sizes_share_their_objects(calls
     sizes = calls.levels()
     assert not sizes.keys() & {"gs_config.c", "gs_fleet.c", "gs_bursts.c", "gs_sense.c", "gs_typed.c"}
     assert sizes["gs_memory.c"] == sizes["gs_nn.c"] == sizes["gs_rehearsal.c"] == "-O0"
-    _plan._library.__wrapped__()
+    plan._library.__wrapped__()
     assert set(calls.levels()) == {source.name for source in FIRMWARE.glob("port/native/*.c")}
 
 
@@ -182,7 +182,7 @@ def test_dense_layers_of_the_general_path_need_only_the_kernels_that_they_share_
 
 @pytest.mark.parametrize(("lowest", "expected"), [(0, set()), (1, {"layers", "products"})])
 def test_a_perceptron_with_followed_layers_takes_the_general_path(lowest, expected, monkeypatch):
-    monkeypatch.setattr(_units, "roles_of", lambda image: Roles(((range(1), Method(frugal=True, lowest=lowest)),)))
+    monkeypatch.setattr(units, "roles_of", lambda image: Roles(((range(1), Method(frugal=True, lowest=lowest)),)))
     assert tuned(image_of("digits_gist.toml")) == expected
 
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.experiment._network import network
 from gossamer.experiment._sections import ModelSection, TrainSection
+from gossamer.experiment.model_layers import network
 from gossamer.spec.constants import Init
 from gossamer.spec.nn import F32, Dropout, Network
-from gossamer.spec.nn._train import train_batch
+from gossamer.spec.nn.train import train_batch
 from tests.node.naive_nn import Shape
 
 Table = dict[str, Any]

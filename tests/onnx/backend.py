@@ -19,12 +19,12 @@ import onnx
 from onnx import numpy_helper
 from onnx.backend.test.case import node as node_cases
 
-from gossamer.codegen._formats._onnx.builder import CONVERTERS
-from gossamer.codegen._formats._onnx.convert import read_graph
-from gossamer.codegen._formats.channels import from_file_layout, to_file_layout
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY
+from gossamer.codegen.formats.channels import from_file_layout, to_file_layout
+from gossamer.codegen.formats.onnx.builder import CONVERTERS
+from gossamer.codegen.formats.onnx.convert import read_graph
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY
 from gossamer.codegen.ir import Array, Graph, ModelError
 from gossamer.codegen.program import Program, Settings, compile_graph
 

@@ -19,12 +19,12 @@ import numpy as np
 import onnx
 from onnx import numpy_helper
 
-from gossamer.codegen._formats._onnx.builder import CONVERTERS
-from gossamer.codegen._formats._onnx.convert import read_graph
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._passes import fold, shapes
+from gossamer.codegen.formats.onnx.builder import CONVERTERS
+from gossamer.codegen.formats.onnx.convert import read_graph
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import ModelError, OperatorError
 from gossamer.codegen.lower import lower_graph
+from gossamer.codegen.passes import fold, shapes
 from tests.onnx.nets import random_net, random_rounding
 from tests.tflite import fuzz_reader
 

@@ -11,11 +11,11 @@ import numpy as np
 import onnx
 from onnx import helper, numpy_helper
 
-from gossamer.codegen._formats._onnx.convert import read_graph
-from gossamer.codegen._formats.channels import to_file_layout
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import onnx_runtime, oracle, source
-from gossamer.codegen._inspection.check import random_inputs
+from gossamer.codegen.formats.channels import to_file_layout
+from gossamer.codegen.formats.onnx.convert import read_graph
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import onnx_runtime, oracle, source
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import Array, Graph
 
 Shape = tuple[int, ...]

@@ -9,7 +9,7 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen._inspection.check import random_inputs
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import DType, ModelError
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions

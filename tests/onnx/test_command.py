@@ -12,7 +12,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats._onnx import products
+from gossamer.codegen.formats.onnx import products
 from tests.messages import mentions
 from tests.onnx.nets import Net
 from tests.onnx.test_conversion import pytorch_cnn

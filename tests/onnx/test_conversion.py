@@ -10,9 +10,9 @@ import onnx
 import pytest
 from onnx import helper
 
-from gossamer.codegen._formats._onnx.builder import CONVERTERS
-from gossamer.codegen._formats._onnx.qoperators import FORMS
-from gossamer.codegen._formats.channels import arranged_samples
+from gossamer.codegen.formats.channels import arranged_samples
+from gossamer.codegen.formats.onnx.builder import CONVERTERS
+from gossamer.codegen.formats.onnx.qoperators import FORMS
 from gossamer.codegen.ir import DType, Tensor
 from tests.onnx import backend
 from tests.onnx.nets import Net, converted, errors, kinds, random_net, random_rounding

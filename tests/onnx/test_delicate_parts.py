@@ -8,12 +8,12 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen._quantization._calibration import Wanted as Quantizing
-from gossamer.codegen._quantization._delicate import find_delicate
-from gossamer.codegen._quantization._pins import Pin
-from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.ir import DType
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.calibration import Wanted as Quantizing
+from gossamer.codegen.quantization.delicate import find_delicate
+from gossamer.codegen.quantization.pins import Pin
+from gossamer.codegen.quantization.quantize_file import quantize_on
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 from tests.onnx.test_loops import layer

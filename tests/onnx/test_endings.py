@@ -8,8 +8,8 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._inspection import host
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import host
 from gossamer.codegen.ir import ModelError
 from gossamer.codegen.program import Settings, compile_graph
 from tests.messages import mentions

@@ -12,10 +12,10 @@ from onnx import helper
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.fixed import Fixed
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write as write_tflite
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.fixed import Fixed
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write as write_tflite
+from gossamer.codegen.inspection import oracle
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 

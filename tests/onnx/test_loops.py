@@ -13,15 +13,15 @@ import onnx
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats import _scans, write
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write as write_tflite
-from gossamer.codegen._inspection import onnx_runtime
-from gossamer.codegen._quantization._calibration import Wanted as Quantizing
-from gossamer.codegen._quantization._simulator import Simulator
-from gossamer.codegen._quantization.quantize_file import quantize_on
+from gossamer.codegen.formats import scans, write
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write as write_tflite
+from gossamer.codegen.inspection import onnx_runtime
 from gossamer.codegen.ir import Graph, ModelError
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.calibration import Wanted as Quantizing
+from gossamer.codegen.quantization.quantize_file import quantize_on
+from gossamer.codegen.quantization.simulator import Simulator
 from tests.onnx.nets import Net, converted, errors
 from tests.onnx.test_quantized_sequences import both, noise
 
@@ -78,7 +78,7 @@ def test_the_code_does_not_grow_with_the_sequence() -> None:
 
 def test_a_loop_that_does_something_else_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     def one_step_less(graph: Graph, first: int) -> list[Graph]:
-        graphs = _scans.as_loops(graph, first)
+        graphs = scans.as_loops(graph, first)
         (less,) = graphs[1].operators
         less.inputs[1] = replace(less.input(1), data=less.constant(1) - 1)
         return graphs

@@ -14,17 +14,17 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.channels import arranged_samples
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._inspection import oracle, source
-from gossamer.codegen._inspection.accuracy import quantize as quantize_input
-from gossamer.codegen._quantization._calibration import Wanted as Quantizing
-from gossamer.codegen._quantization._calibration import calibrate
-from gossamer.codegen._quantization._pins import Pin
-from gossamer.codegen._quantization._precision import candidates
-from gossamer.codegen._quantization._samples import Samples
+from gossamer.codegen.formats.channels import arranged_samples
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.inspection import oracle, source
+from gossamer.codegen.inspection.accuracy import quantize as quantize_input
 from gossamer.codegen.ir import Array, Graph
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.calibration import Wanted as Quantizing
+from gossamer.codegen.quantization.calibration import calibrate
+from gossamer.codegen.quantization.pins import Pin
+from gossamer.codegen.quantization.precision import candidates
+from gossamer.codegen.quantization.samples import Samples
 from gossamer.errors import GossamerError
 from tests.messages import mentions
 from tests.onnx.nets import Net

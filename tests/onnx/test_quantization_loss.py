@@ -12,13 +12,13 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._quantization._fidelity import SOUND_DB, Reference
-from gossamer.codegen._quantization._samples import Samples, doubts_about
-from gossamer.codegen._quantization._tasks.decisions import Decisions
-from gossamer.codegen._quantization._tasks.task import Answers
-from gossamer.codegen._quantization._tasks.values import Values
 from gossamer.codegen.ir import Array
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.fidelity import SOUND_DB, Reference
+from gossamer.codegen.quantization.samples import Samples, doubts_about
+from gossamer.codegen.quantization.tasks.decisions import Decisions
+from gossamer.codegen.quantization.tasks.task import Answers
+from gossamer.codegen.quantization.tasks.values import Values
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 from tests.outside import outside

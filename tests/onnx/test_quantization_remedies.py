@@ -14,15 +14,15 @@ import pytest
 from ai_edge_litert.interpreter import Interpreter, OpResolverType
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization._calibration import Calibrated, Wanted, calibrate
-from gossamer.codegen._quantization._equalization import equalize
-from gossamer.codegen._quantization._input_scales import normalize_inputs, with_normalizations
-from gossamer.codegen._quantization._ranges import choose_ranges, extremes_of, observe
-from gossamer.codegen._quantization._samples import Samples
-from gossamer.codegen._quantization._simulator import Simulator
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import Array, Graph
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.calibration import Calibrated, Wanted, calibrate
+from gossamer.codegen.quantization.equalization import equalize
+from gossamer.codegen.quantization.input_scales import normalize_inputs, with_normalizations
+from gossamer.codegen.quantization.ranges import choose_ranges, extremes_of, observe
+from gossamer.codegen.quantization.samples import Samples
+from gossamer.codegen.quantization.simulator import Simulator
 from tests.onnx.nets import Net, converted, random_net
 from tests.onnx.test_quantization_loss import dense, normal, sound
 from tests.outside import outside

@@ -9,18 +9,18 @@ import numpy as np
 import onnx
 import pytest
 
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write as write_tflite
-from gossamer.codegen._inspection import onnx_runtime, oracle, source
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._quantization._calibration import Precision
-from gossamer.codegen._quantization._calibration import Wanted as Quantizing
-from gossamer.codegen._quantization._long_runs import _Repeated, _skip_ahead
-from gossamer.codegen._quantization._masks import limit_masks
-from gossamer.codegen._quantization._states import Stream, find_states
-from gossamer.codegen._quantization._verdict import Verdict
-from gossamer.codegen._quantization.quantize_file import quantize_on
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write as write_tflite
+from gossamer.codegen.inspection import onnx_runtime, oracle, source
+from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
+from gossamer.codegen.quantization.calibration import Precision
+from gossamer.codegen.quantization.calibration import Wanted as Quantizing
+from gossamer.codegen.quantization.long_runs import _Repeated, _skip_ahead
+from gossamer.codegen.quantization.masks import limit_masks
+from gossamer.codegen.quantization.quantize_file import quantize_on
+from gossamer.codegen.quantization.states import Stream, find_states
+from gossamer.codegen.quantization.verdict import Verdict
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 

@@ -12,19 +12,19 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._quantization._calibration import Precision
-from gossamer.codegen._quantization._calibration import Wanted as Quantizing
-from gossamer.codegen._quantization._pins import Pin
-from gossamer.codegen._quantization._samples import Samples
-from gossamer.codegen._quantization._simulator import Simulator
-from gossamer.codegen._quantization._states import find_states
-from gossamer.codegen._quantization._tasks.boxes import find_boxes
-from gossamer.codegen._quantization._tasks.decisions import Decisions
-from gossamer.codegen._quantization._tasks.finding import find_tasks
-from gossamer.codegen._quantization._tasks.task import Answers
-from gossamer.codegen._quantization._tasks.values import Values
-from gossamer.codegen._quantization.quantize_file import quantize_on
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.calibration import Precision
+from gossamer.codegen.quantization.calibration import Wanted as Quantizing
+from gossamer.codegen.quantization.pins import Pin
+from gossamer.codegen.quantization.quantize_file import quantize_on
+from gossamer.codegen.quantization.samples import Samples
+from gossamer.codegen.quantization.simulator import Simulator
+from gossamer.codegen.quantization.states import find_states
+from gossamer.codegen.quantization.tasks.boxes import find_boxes
+from gossamer.codegen.quantization.tasks.decisions import Decisions
+from gossamer.codegen.quantization.tasks.finding import find_tasks
+from gossamer.codegen.quantization.tasks.task import Answers
+from gossamer.codegen.quantization.tasks.values import Values
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 from tests.onnx.test_quantization_loss import dense, normal, sound, warnings_in

@@ -9,11 +9,11 @@ import onnx
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._inspection import host
-from gossamer.codegen._quantization._front_end import find_front_end
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.inspection import host
 from gossamer.codegen.ir import DType, ModelError
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.front_end import find_front_end
 from tests.messages import mentions
 from tests.onnx.nets import Net, converted, errors, kinds
 

@@ -51,9 +51,9 @@ def full_names(tree: ast.AST, path: Path) -> Iterator[tuple[int, str]]:
         elif isinstance(node, ast.ImportFrom):
             module = node.module
             # ESPHome loads this package by its path, under another name.
-            if path.parent == ROOT / "gossamer/_extras/typed":
+            if path.parent == ROOT / "gossamer/extras/typed":
                 assert not inside(module, OURS), f"{path}:{node.lineno}: write this import as a relative one"
-                module = f"gossamer._extras.typed.{module}" if node.level == 1 else module
+                module = f"gossamer.extras.typed.{module}" if node.level == 1 else module
             else:
                 assert node.level == 0, f"{path}:{node.lineno}: write imports in full"
             yield from ((node.lineno, f"{module}.{alias.name}") for alias in node.names)

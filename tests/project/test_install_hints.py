@@ -15,10 +15,10 @@ from pathlib import Path
 import packaging
 import pytest
 
-from gossamer._util.installing import install_extra
 from gossamer.hil.bench import Port
 from gossamer.hil.diagnosis import explain
 from gossamer.toolchain import EsptoolError
+from gossamer.util.installing import install_extra
 from tests.docs.test_links import list_files
 from tests.project.sources import ROOT, SOURCES
 
@@ -107,7 +107,7 @@ def test_the_hint_installs_into_the_environment_that_gave_it(tmp_path, has_pip, 
     settings = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path), "PIP_CONFIG_FILE": os.devnull}
     settings |= {"UV_OFFLINE": "1", "UV_FIND_LINKS": str(tmp_path), "UV_NO_CONFIG": "1", "UV_NO_CACHE": "1"}
     options = {"env": {"PATH": str(path), "HOME": str(tmp_path), **settings}, "cwd": tmp_path, "text": True}
-    ask = "from gossamer._util.installing import install_extra; print(install_extra('toys'))"
+    ask = "from gossamer.util.installing import install_extra; print(install_extra('toys'))"
     command = subprocess.check_output([python, "-c", ask], **options).split("`")[1]
     assert command.startswith(start)
     assert subprocess.run([python, "-c", "import widget"], stderr=subprocess.DEVNULL, **options).returncode == 1

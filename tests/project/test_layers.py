@@ -10,7 +10,7 @@ import pytest
 from gossamer.experiment import load_experiment
 from gossamer.models import prepare
 from gossamer.native import available
-from gossamer.native._core import library_for
+from gossamer.native.core import library_for
 from tests.project.sources import ROOT, SOURCES
 
 RUN = """
@@ -48,11 +48,11 @@ UNNEEDED = (
 SLOW_PACKAGES = {"scipy", "sklearn", "matplotlib", "pandas", "pyarrow"}
 # A file, an import that it must not have, and the contract that says so.
 PLANTED = [
-    ("runs/running.py", "gossamer.fleet._config.fleet", "The core imports no fleet, and neither imports the commands"),
-    ("fleet/_image/image.py", "gossamer.fleet._twin.boards", "The subjects of a fleet"),
-    ("codegen/lower/_calls.py", "gossamer.codegen.emit", "The stages of the compiler"),
+    ("runs/running.py", "gossamer.fleet.config.fleet", "The core imports no fleet, and neither imports the commands"),
+    ("fleet/image/image.py", "gossamer.fleet.twin.boards", "The subjects of a fleet"),
+    ("codegen/lower/calls.py", "gossamer.codegen.emit", "The stages of the compiler"),
     ("twin_emu/firmware.py", "gossamer.twin_emu.place", "The parts of the emulator"),
-    ("fleet/_trial/request.py", "gossamer.fleet._trial.trial", "The modules of a package form no cycle"),
+    ("fleet/trial/request.py", "gossamer.fleet.trial.trial", "The modules of a package form no cycle"),
 ]
 
 
@@ -60,7 +60,7 @@ def test_a_plain_run_loads_no_fleet_and_no_slow_package(tmp_path):
     program = RUN.format(file=str(ROOT / "examples/digits_gist.toml"))
     loaded = subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True).split()
     assert "gossamer.runs.running" in loaded
-    assert [name for name in loaded if name.startswith(("gossamer.fleet", "gossamer._extras"))] == []
+    assert [name for name in loaded if name.startswith(("gossamer.fleet", "gossamer.extras"))] == []
     assert not SLOW_PACKAGES.intersection(loaded)
 
 
@@ -77,7 +77,7 @@ def test_a_warm_run_imports_only_what_it_needs(tmp_path):
 @pytest.mark.long
 def test_no_command_loads_a_slow_package_before_it_needs_one():
     loaded = subprocess.check_output([sys.executable, "-c", COMMANDS], text=True).split()
-    assert {"gossamer.cli._fit", "gossamer.cli._new_signals"} <= set(loaded)
+    assert {"gossamer.cli.fit", "gossamer.cli.new_signals"} <= set(loaded)
     assert not SLOW_PACKAGES.intersection(loaded)
 
 

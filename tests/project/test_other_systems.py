@@ -11,10 +11,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer._system import system
 from gossamer.errors import describe_ending
-from gossamer.hil._idf.idf import installed
-from gossamer.toolchain._find import _in_idf_tools
+from gossamer.hil.idf.idf import installed
+from gossamer.system import system
+from gossamer.toolchain.finding import _in_idf_tools
 from tests.fleet.flashing import install_idf
 from tests.project.sources import ROOT
 

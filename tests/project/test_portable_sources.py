@@ -21,19 +21,19 @@ print(gossamer.experiment.load_fleet(pathlib.Path("mine/words.toml")).own.front.
 
 
 def functions(name: str) -> dict[str, str]:
-    tree = parsed(ROOT / f"gossamer/_system/{name}.py")
+    tree = parsed(ROOT / f"gossamer/system/{name}.py")
     found = (node for node in tree.body if isinstance(node, ast.FunctionDef))
     return {node.name: ast.unparse(node.args) for node in found if not node.name.startswith("_")}
 
 
 def test_both_systems_have_the_same_functions() -> None:
-    assert functions("_windows") == functions("_posix") and "locked" in functions("_posix")
+    assert functions("windows") == functions("posix") and "locked" in functions("posix")
 
 
 def test_only_emulated_boards_use_posix_modules_themselves() -> None:
     naming = [path for path in SOURCES if POSIX & set(re.findall(r"\w+", path.read_text("utf-8")))]
     found = {module_name(path) for path in naming for _, name in imports(parsed(path), path) if name in POSIX}
-    assert found == {"gossamer._system._posix", "twin_emu._machines.virtual"}
+    assert found == {"gossamer.system.posix", "twin_emu.machines.virtual"}
 
 
 def writes_text(call: ast.Call) -> bool:

@@ -152,7 +152,7 @@ NODE = {"layers", "node_on_chip", "training_on_chip"}
 FLEETS = {"fleet_programs"}
 FIRMWARE = {"firmware", *FLEETS}
 # No other rotating test may depend on these: a change to them would not run it, and many releases change some of them.
-CHANGING = ("gossamer.fleet", "gossamer._extras", "models.files", "tests.fleet")
+CHANGING = ("gossamer.fleet", "gossamer.extras", "models.files", "tests.fleet")
 
 
 @pytest.fixture(scope="module")
@@ -165,22 +165,22 @@ def files() -> set[str]:
     [
         ("codegen/emit.py", {*EXPORTER, *FLEETS, "tensorflow"}),
         ("codegen/_tools/vector_unit.py", {*EXPORTER, *FLEETS, "tensorflow"}),
-        ("gossamer/_exporting/new/module.py", {*EXPORTER, "tensorflow"}),
-        ("gossamer/cli/_codegen.py", EXPORTER),
+        ("gossamer/exporting/new/module.py", {*EXPORTER, "tensorflow"}),
+        ("gossamer/cli/codegen.py", EXPORTER),
         ("firmware/q8/new.h", EXPORTER | FIRMWARE),
         ("firmware/fleet/include/gs_picture_rows.h", EXPORTER | FIRMWARE),
         ("gossamer/native/_build.py", EXPORTER | NODE | FIRMWARE),
         ("firmware/node/base/gs_spec.h", EXPORTER | NODE | FIRMWARE),
         ("firmware/node/nn/gs_conv.c", NODE | FIRMWARE),
-        ("gossamer/toolchain/_build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip", *FLEETS}),
+        ("gossamer/toolchain/build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip", *FLEETS}),
         ("models/files/new.py", {"tensorflow"}),
         ("tests/api/test_framework_to_board.py", {"tensorflow"}),
-        ("gossamer/_extras/backbones/build.py", FLEETS),
-        ("gossamer/_extras/esphome.py", FLEETS),
-        ("gossamer/fleet/_firmware/arduino/texts.py", FLEETS),
-        ("gossamer/fleet/_new/from_run/quantity.py", set()),
+        ("gossamer/extras/backbones/build.py", FLEETS),
+        ("gossamer/extras/esphome.py", FLEETS),
+        ("gossamer/fleet/firmware/arduino/texts.py", FLEETS),
+        ("gossamer/fleet/new/from_run/quantity.py", set()),
         ("firmware/fleet/board/gs_fleet.c", FIRMWARE),
-        ("gossamer/experiment/_data.py", set()),
+        ("gossamer/experiment/data.py", set()),
     ],
 )
 def test_a_change_runs_the_tests_of_its_subsystems(changed: str, running: set[str]) -> None:
@@ -226,7 +226,7 @@ def test_no_source_imports_what_is_called_unrelated_and_no_rotating_test_what_ch
 def test_the_c_of_a_subsystem_includes_only_its_sources(files: set[str]) -> None:
 
     # Exported models run on the chip without these parts of the programs that train.
-    of_node = ROTATION.matching(files, ["*/bare/main.c", "*/bare/gs_driver.h", "*/gs_meter.c", "*/_cycles/training.c"])
+    of_node = ROTATION.matching(files, ["*/bare/main.c", "*/bare/gs_driver.h", "*/gs_meter.c", "*/cycles/training.c"])
     homes = defaultdict(set)
     for file in ROTATION.matching(files, ["firmware/*"]):
         homes[Path(file).name].add(file)

@@ -9,8 +9,8 @@ import numpy as np
 import yaml
 
 import gossamer
-from gossamer._fitting import jobs
 from gossamer.cli import main
+from gossamer.fitting import jobs
 
 ROOT = Path(__file__).parents[2]
 

@@ -11,7 +11,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.report import holdings_page
-from gossamer.report._holdings import skew
+from gossamer.report.holdings import skew
 from tests.messages import mentions
 from tests.ui.browser import look, needs_browser
 

@@ -14,7 +14,7 @@ from scipy import stats
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import dump
-from gossamer.report import _paper
+from gossamer.report import paper
 from gossamer.rules import Rules
 from gossamer.runs import studying
 from tests.messages import mentions
@@ -76,7 +76,7 @@ def test_the_latex_table_escapes_names() -> None:
 def test_figures_are_refused_before_any_run_without_matplotlib(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(_paper, "find_spec", lambda _: None)
+    monkeypatch.setattr(paper, "find_spec", lambda _: None)
     Path("e.toml").write_text(dump(TABLES))
     assert main(["run", "e.toml", "--figures"]) != 0
     assert mentions(capsys.readouterr().err, "extra 'figures'", "matplotlib>=") and not Path("runs").exists()

@@ -11,8 +11,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._results import corrections
 from gossamer.cli import main
+from gossamer.results import corrections
 
 # Each node has 100 samples. For 50 steps at the rate 0.2 and the noise 2, Opacus 1.6.0 gives this epsilon.
 EPSILON = 3.8494

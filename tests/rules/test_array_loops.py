@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from gossamer.rules import RulesFaultError, load
-from gossamer.rules._python import array_loops
+from gossamer.rules.python import array_loops
 from tests.rules.random_programs import Writer
 from tests.rules.test_random_programs import FACTS, LOSSES, memory, python_node
 

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.hil._idf.node_program import variant_for
+from gossamer.hil.idf.node_program import variant_for
 from tests.conformance.test_equal import prepare
 from tests.messages import mentions
 from tests.rules.test_learning import HEAD, LEARNING, job_of, tables

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer import twin_sim
 from gossamer.errors import ExperimentError
-from gossamer.experiment._rules_plan import rules_warnings
+from gossamer.experiment.rules_plan import rules_warnings
 from gossamer.rules import RulesError, load
 from gossamer.spec.local import split
 from tests.conformance.test_equal import PLACES, first_difference, prepare, run

@@ -122,7 +122,7 @@ def test_an_error_shows_the_authors_traceback(engine, threads, pace, tmp_path):
         simulate(source, tmp_path / "run", engine, threads, experiment={"pace": pace})
     said = str(raised.value)
     assert mentions(said, "node 2, round 2", "mine.py", "in merge", "in look_up", "return table[key]", "KeyError: 2")
-    assert "_drafts" not in said and isinstance(raised.value.__cause__, KeyError)
+    assert "rules/drafts" not in said and isinstance(raised.value.__cause__, KeyError)
 
 
 def interrupted(source, folder, engine):

@@ -6,9 +6,9 @@ import tomllib
 
 import pytest
 
-from gossamer._study import load_study
 from gossamer.errors import ExperimentError
 from gossamer.experiment import dump, load_experiment
+from gossamer.trials import load_study
 
 MU, MICRO = "\N{GREEK SMALL LETTER MU}", "\N{MICRO SIGN}"
 RULES = f"""from gossamer.rules import Rules, f32, option

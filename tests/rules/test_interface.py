@@ -8,7 +8,7 @@ import pytest
 import gossamer as gs
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._unstated import former_defaults
+from gossamer.experiment.unstated import former_defaults
 from gossamer.native import available
 from gossamer.rules import RulesFaultError, load
 from gossamer.runs.studying import run_trial

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from gossamer.native import available
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.rules import RulesError, RulesFaultError, c_source, load, rules_hash
 from gossamer.spec import rng
 from gossamer.spec.constants import Stream

@@ -10,9 +10,9 @@ import pytest
 from gossamer import models, twin_sim
 from gossamer.errors import CoreError, ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._rules_plan import rules_warnings
+from gossamer.experiment.rules_plan import rules_warnings
 from gossamer.rules import RulesError, load
-from gossamer.rules._c.classes import ClassWriter
+from gossamer.rules.c.classes import ClassWriter
 from gossamer.spec.constants import PHASES
 from gossamer.timing import predict
 from tests.conformance.random_experiments import to_toml

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from gossamer.rules import load
-from gossamer.rules._reading.library import NUMPY
-from gossamer.rules._table import ARRAYS, ENTRIES, FACTS, FUNCTIONS, VERBS
+from gossamer.rules.reading.library import NUMPY
+from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, FUNCTIONS, VERBS
 from tests.pages import read_until
 
 RULES = read_until("experiments/rules.md", "Built-in rules")

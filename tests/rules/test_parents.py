@@ -13,11 +13,11 @@ import pytest
 
 import gossamer as gs
 from gossamer.experiment import assumed_by, load_experiment
-from gossamer.experiment._idle.classes import method_of
-from gossamer.rules import RulesError, RulesFaultError, _library, as_file, c_source, load, methods, schedules
-from gossamer.rules._reading import modules
+from gossamer.experiment.idle.classes import method_of
+from gossamer.rules import RulesError, RulesFaultError, as_file, c_source, library, load, methods, schedules
 from gossamer.rules.methods import METHODS, FedProx, source_of
 from gossamer.rules.program import addition_of
+from gossamer.rules.reading import modules
 from tests.rules.copies import EXPERIMENT, copied, only_read, project
 
 CHILD = """from gossamer.rules.methods import FedProx
@@ -75,10 +75,10 @@ def earlier(tmp_path, monkeypatch):
     folder = tmp_path / "installed"
     folder.mkdir()
     (folder / "earlier.py").write_text(PARENT, "utf-8")
-    files = _library.installed_files
+    files = library.installed_files
     with monkeypatch.context() as patch:
         patch.setattr(methods, "__path__", [*methods.__path__, str(folder)])
-        for module in (_library, modules):
+        for module in (library, modules):
             more = {"gossamer.rules.methods.earlier": folder / "earlier.py"}
             patch.setattr(module, "installed_files", lambda package, more=more: files(package) | more)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from gossamer.rules import Program, c_source, load
 from gossamer.rules.gist import Gist
 from gossamer.rules.many_policies import read_policy

@@ -11,7 +11,7 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import CoreError, ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.rules import load
 from gossamer.rules.methods import Ditto
 from tests.rules.small_runs import ENGINES, SHARE, rule, simulate, tables

@@ -17,7 +17,7 @@ import gossamer as gs
 from gossamer.cli import main
 from gossamer.experiment import assumed_by, load_experiment
 from gossamer.rules import RulesError, as_file, load
-from gossamer.twin_emu._clusters.manifest import _travelling
+from gossamer.twin_emu.clusters.manifest import _travelling
 from tests.rules.copies import copied, only_read, project
 
 HEAD = "import math, pathlib, random\nimport numpy as np\nfrom gossamer.rules import *\n"

@@ -12,7 +12,7 @@ import pytest
 import gossamer as gs
 from gossamer.native import available
 from gossamer.rules import RulesError, RulesFaultError, load
-from gossamer.rules._checking.wrapping import may_have_wrapped
+from gossamer.rules.checking.wrapping import may_have_wrapped
 from gossamer.spec.constants import RULES_FAULTS
 from tests.rules.native import Native
 from tests.rules.test_random_programs import C_FACTS, FACTS, memory, python_node

@@ -9,12 +9,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._results.comparison import compare
 from gossamer.cli._compare import compare_runs, describe, report_runs
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.record import Recorder, read_run
 from gossamer.report import Series, chart, percent, render
+from gossamer.results.comparison import compare
 from tests.fakes import FakePlace, record_run
 from tests.messages import mentions
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._results.comparison import compare
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.record import Recorder, read_run
 from gossamer.report import render
+from gossamer.results.comparison import compare
 from tests.fakes import FakePlace
 from tests.messages import mentions
 

@@ -6,10 +6,10 @@ import pytest
 from pydantic import BaseModel
 
 from gossamer.experiment import Experiment, load_experiment
-from gossamer.experiment._measurements import Measurements
-from gossamer.runs._honoured import OPTIONS, unhonoured_options
-from gossamer.spec._tasks import task_of
+from gossamer.experiment.measurements import Measurements
+from gossamer.runs.honoured import OPTIONS, unhonoured_options
 from gossamer.spec.constants import Task
+from gossamer.spec.tasks import task_of
 from tests.messages import mentions
 
 EXPERIMENT = """
@@ -42,7 +42,7 @@ def test_every_option_has_an_entry():
     options = {option for option in options_of(Experiment) if "." in option}
     options |= {f"train.task_options.{name}" for task in Task for name in task_of(task).options}
     assert len(options) > 200
-    assert options == set(OPTIONS), "say in gossamer/runs/_honoured.py whether boards honour each of these"
+    assert options == set(OPTIONS), "say in gossamer/runs/honoured.py whether boards honour each of these"
 
 
 def findings(tmp_path, text):

@@ -18,7 +18,7 @@ from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.runs import driving
-from gossamer.runs._metrics.place import callbacks_of, measured
+from gossamer.runs.metrics.place import callbacks_of, measured
 from gossamer.twin_sim import open_place
 from tests.messages import mentions
 

@@ -12,15 +12,15 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._results.moments import History, courses
-from gossamer._results.recorded import history_of
-from gossamer._study import Cache, TimedOutcome, load_study
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.experiment import load_experiment
 from gossamer.report import along
+from gossamer.results.moments import History, courses
+from gossamer.results.recorded import history_of
 from gossamer.runs.studying import run_trial
-from gossamer.spec._metric import ACCURACY, Metric
+from gossamer.spec.metric import ACCURACY, Metric
+from gossamer.trials import Cache, TimedOutcome, load_study
 from tests.link_fakes import small_job
 from tests.messages import mentions
 from tests.timing.pairs import FLASH_S, MESSAGE_S, cost_of, outcome_of, pair

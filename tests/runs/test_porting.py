@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._results import drafts
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.record import read_run
+from gossamer.results import drafts
 from gossamer.runs.studying import run_trial
 from tests.messages import mentions
 

@@ -12,7 +12,7 @@ from unittest import mock
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.runs._ray import RayWorkers, _call
+from gossamer.runs.ray import RayWorkers, _call
 
 
 @pytest.fixture

@@ -64,7 +64,7 @@ def test_a_recorders_reader_has_what_the_file_has_without_parsing_it(
     tmp_path: Path, experiment: Experiment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delattr("orjson.loads")
-    monkeypatch.setattr("gossamer._results.columns._RESERVED_ROWS", 6)  # the arrays have to grow
+    monkeypatch.setattr("gossamer.results.columns._RESERVED_ROWS", 6)  # the arrays have to grow
     with Recorder.create(tmp_path, experiment, "sim", "numpy") as recorder:
         reader, place = recorder.reader(), FakePlace(experiment, tmp_path)
         for r in range(4):

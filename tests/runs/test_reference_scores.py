@@ -16,11 +16,11 @@ from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.job import Job
-from gossamer.runs import _study_references, studying
-from gossamer.runs._metrics import reference_training
-from gossamer.runs._metrics import references as training
-from gossamer.runs._metrics.reference_training import choose_training
-from gossamer.runs._metrics.simulating import final_weights
+from gossamer.runs import study_references, studying
+from gossamer.runs.metrics import reference_training
+from gossamer.runs.metrics import references as training
+from gossamer.runs.metrics.reference_training import choose_training
+from gossamer.runs.metrics.simulating import final_weights
 from tests.messages import mentions
 from tests.study.small_study import Here
 
@@ -132,7 +132,7 @@ def test_references_are_scored_on_the_samples_that_rank_the_cases() -> None:
 
 
 def test_a_study_survives_references_that_fail(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_study_references, "train_references", lambda *_: "the data is gone")
+    monkeypatch.setattr(study_references, "train_references", lambda *_: "the data is gone")
     done = study()
     assert done.references == {"": {}} and not done.failed and len(done.table["seed"]) == 1
 

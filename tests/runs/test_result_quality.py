@@ -13,11 +13,11 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._results.learning import learning_warnings
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
-from gossamer.runs._metrics.last_scores import last_weights
-from gossamer.runs._recovering import recover_weights
+from gossamer.results.learning import learning_warnings
+from gossamer.runs.metrics.last_scores import last_weights
+from gossamer.runs.recovering import recover_weights
 from tests.messages import mentions
 
 BASE: dict[str, Any] = {

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._util.rows import RowColumns, columns_of, has_column, json_lines, table_of
 from gossamer.record import read_run
+from gossamer.util.rows import RowColumns, columns_of, has_column, json_lines, table_of
 from tests.conformance.test_branching_models import tables
 
 LISTED = [

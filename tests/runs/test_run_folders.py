@@ -15,7 +15,7 @@ import gossamer as gs
 from gossamer import native
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.experiment import _kept_files, dump
+from gossamer.experiment import dump, kept_files
 from tests.archives import unpack
 
 _draw = np.random.default_rng(1)
@@ -80,7 +80,7 @@ def test_a_run_resumes_with_the_weights_that_it_copied_and_with_no_others() -> N
 
 @pytest.mark.long
 def test_large_data_are_found_wherever_they_stay_and_are_not_needed_to_predict(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_kept_files, "_COPIED_BYTES_MOST", 100)
+    monkeypatch.setattr(kept_files, "_COPIED_BYTES_MOST", 100)
     first = run()
     assert not list(first.folder.rglob("*.csv"))
     shutil.move("project/run", "alone")

@@ -12,9 +12,9 @@ from xml.etree import ElementTree
 import pytest
 
 import gossamer as gs
-from gossamer._pytest_plugin import _gossamer_bench, gossamer_run  # noqa: F401
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
+from gossamer.pytest_plugin import _gossamer_bench, gossamer_run  # noqa: F401
 from gossamer.record import Recorder, read_run
 from tests.archives import unpack
 from tests.fakes import FakePlace

@@ -10,14 +10,14 @@ from random import Random
 import numpy as np
 import pytest
 
-from gossamer._study import Outcome, TimedOutcome
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
-from gossamer.experiment._faults import effects
+from gossamer.experiment.faults import effects
 from gossamer.record import read_run
 from gossamer.runs import worst
-from gossamer.runs.troubles import Trouble, limits_of, with_troubles
+from gossamer.runs.fault_schedules import Trouble, limits_of, with_troubles
 from gossamer.runs.watching import Watcher
+from gossamer.trials import Outcome, TimedOutcome
 
 EXAMPLE = "examples/digits_gist.toml"
 SMALL = ["--set", "experiment.nodes=4", "--set", "experiment.rounds=6", "--set", "topology.degree=2"]

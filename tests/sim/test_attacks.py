@@ -5,7 +5,7 @@ import pytest
 from scipy.stats import norm
 
 from gossamer.errors import RunError
-from gossamer.native._core import library
+from gossamer.native.core import library
 from gossamer.twin_sim import native_nodes
 from tests.conformance.test_equal import assert_equal_everywhere, first_difference, prepare
 from tests.conformance.test_equal import run as rows_of

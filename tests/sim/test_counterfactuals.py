@@ -9,14 +9,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._util.outcome import last_tested
 from gossamer.cli import main
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import JOURNAL, Journal
 from gossamer.record import read_run
 from gossamer.runs.jobs import prepare
 from gossamer.twin_sim import events
-from gossamer.twin_sim.otherwise import History
+from gossamer.twin_sim.counterfactual import History
+from gossamer.util.outcome import last_tested
 from tests.messages import mentions
 from tests.sim.journals import EXAMPLES, change_lines
 

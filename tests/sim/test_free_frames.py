@@ -4,11 +4,11 @@ import hashlib
 
 import pytest
 
-from gossamer._network import WifiQueue
-from gossamer._network.frames import FrameTable
-from gossamer._network.medium import Links
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import Journal
+from gossamer.network import WifiQueue
+from gossamer.network.frames import FrameTable
+from gossamer.network.medium import Links
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import events
 from tests.link_fakes import small_job

@@ -11,15 +11,15 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer._network.frames import NO_FRAMES, Batch, Frames
-from gossamer._results.comparison import compare
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, NodeLostError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.link import Patience
 from gossamer.link.free import FreeCoordinator
+from gossamer.network.frames import NO_FRAMES, Batch, Frames
 from gossamer.record import read_run
+from gossamer.results.comparison import compare
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place
 from tests.link_fakes import KEY, FakeNode

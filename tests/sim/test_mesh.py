@@ -14,11 +14,11 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer._network import Timetable
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.job import Job
+from gossamer.network import Timetable
 from gossamer.record import read_events, read_run
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from gossamer.twin_sim import _checkpoints
+from gossamer.twin_sim import checkpoints
 from gossamer.twin_sim.native import NativePlace
 from tests.conformance.test_equal import combination, first_difference, prepare, run
 
@@ -28,7 +28,7 @@ def test_empty_places_of_the_queue_take_no_room(tmp_path: Path) -> None:
 def test_waiting_messages_and_absent_nodes_survive_every_round(
     policy: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_checkpoints, "_GROUP_BYTES", 90_000)  # several groups, of which the last is smaller
+    monkeypatch.setattr(checkpoints, "_GROUP_BYTES", 90_000)  # several groups, of which the last is smaller
     tables = combination("gist", 8, "adastair") | {"churn": {"away": 0.3, "span": 2}}
     tables["policy"] |= policy
     tables["experiment"]["nodes"] = 7

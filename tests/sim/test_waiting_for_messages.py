@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer._network.frames import FrameTable
 from gossamer.errors import ExperimentError
-from gossamer.link._waiting import Waiting
+from gossamer.link.waiting import Waiting
+from gossamer.network.frames import FrameTable
 from gossamer.spec.constants import MessageType
 from gossamer.spec.wire import fragment_message, pack_frame
 from gossamer.twin_sim import open_place

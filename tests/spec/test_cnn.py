@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.experiment._network import network
 from gossamer.experiment._sections import ModelSection, TrainSection
+from gossamer.experiment.model_layers import network
 from gossamer.spec import nn
 from gossamer.spec.constants import Init, LayerKind, Padding, Unit
 from gossamer.spec.units import Units

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from scipy import ndimage, special
 
-from gossamer.spec._tasks.detection import Detection
+from gossamer.spec.tasks.detection import Detection
 
 ROWS, COLUMNS, CHANNELS = 5, 7, 4
 

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.rules._sharing import POLICIES, Memory, Round, fresh_memory
+from gossamer.rules.sharing import POLICIES, Memory, Round, fresh_memory
 from gossamer.spec import rng
 from gossamer.spec.constants import CONFIG_WORDS, PolicyKind, Score, Spread, Stream, Success, Unit
 from gossamer.spec.merge import Wave

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 import soundfile
 
-from gossamer._extras.speech.corpora import Utterance, read_corpus, words_of
-from gossamer._extras.speech.lexicon import read_dictionary, spell
-from gossamer._extras.speech.spectra import decoded, levels_of, open_spectra, store_spectra
 from gossamer.errors import GossamerError
-from gossamer.spec._fronts._sound import log_mel
+from gossamer.extras.speech.corpora import Utterance, read_corpus, words_of
+from gossamer.extras.speech.lexicon import read_dictionary, spell
+from gossamer.extras.speech.spectra import decoded, levels_of, open_spectra, store_spectra
+from gossamer.spec.fronts.sound import log_mel
 from tests.messages import mentions
 
 LAYOUTS = {

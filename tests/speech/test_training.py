@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 import soundfile
 
-from gossamer._extras.typed import WordingError, beside
-from gossamer._util.files import bundled
 from gossamer.cli import main
-from gossamer.fleet._config.backbone_file import read_backbone
+from gossamer.extras.typed import WordingError, beside
+from gossamer.fleet.config.backbone_file import read_backbone
+from gossamer.util.files import bundled
 from tests.messages import mentions
 
 pytestmark = pytest.mark.slow(group="speech training")
@@ -58,9 +58,9 @@ def trained(torch, tmp_path_factory):
 
 
 def prepared(root, dictionary=None):
-    from gossamer._exporting.common import Listener
-    from gossamer._extras.speech.request import SpeechRequest
-    from gossamer._extras.speech.run import prepare
+    from gossamer.exporting.common import Listener
+    from gossamer.extras.speech.request import SpeechRequest
+    from gossamer.extras.speech.run import prepare
 
     request = SpeechRequest([root / "corpus"], root / "whole", 5, dictionary=dictionary, without="bad")
     return prepare(request, Listener(print, print, print))
@@ -82,7 +82,7 @@ def test_words_are_found_and_a_barred_one_is_never_heard(trained):
 
 
 def test_a_twin_is_the_same_text_by_another_speaker(trained, torch):
-    from gossamer._extras.speech.twins import Twins
+    from gossamer.extras.speech.twins import Twins
 
     cuts = prepared(trained[0])[1]
     twins = Twins(cuts)
@@ -97,8 +97,8 @@ def test_a_twin_is_the_same_text_by_another_speaker(trained, torch):
 
 
 def test_a_recording_that_changes_but_keeps_its_size_is_read_again(torch, tmp_path):
-    from gossamer._extras.speech.corpora import recordings
-    from gossamer._extras.speech.spectra import stamps_of
+    from gossamer.extras.speech.corpora import recordings
+    from gossamer.extras.speech.spectra import stamps_of
 
     soundfile.write(path := tmp_path / "hum.wav", np.zeros(800), 8000)
     os.utime(path, (1, 1))
@@ -109,7 +109,7 @@ def test_a_recording_that_changes_but_keeps_its_size_is_read_again(torch, tmp_pa
 
 
 def test_an_interrupted_run_ends_with_the_same_bytes(trained, monkeypatch, capfd):
-    from gossamer._extras.speech import training
+    from gossamer.extras.speech import training
 
     root, command, _ = trained
     shutil.copytree(root / "whole/work", root / "parts/work", ignore=shutil.ignore_patterns("training-*"))
@@ -134,8 +134,8 @@ def test_an_interrupted_run_ends_with_the_same_bytes(trained, monkeypatch, capfd
 
 
 def test_the_streaming_int8_model_follows_the_network(trained, torch):
-    from gossamer._extras.speech.exporting import embedder, frozen
-    from gossamer._extras.speech.training import Trainer
+    from gossamer.extras.speech.exporting import embedder, frozen
+    from gossamer.extras.speech.training import Trainer
 
     root = trained[0]
     examples, cuts, key = prepared(root)
@@ -167,10 +167,10 @@ def test_the_limit_rises_above_the_talk_that_resembles_a_command(trained, capfd)
 
 
 def test_a_model_with_a_dictionary_gets_a_text_encoder(trained, torch):
-    from gossamer._extras.speech.encoder import fit_encoder, listen
-    from gossamer._extras.speech.exporting import embedder
-    from gossamer._extras.speech.validation import _levels, _slot
-    from gossamer._extras.typed import TextEncoder
+    from gossamer.extras.speech.encoder import fit_encoder, listen
+    from gossamer.extras.speech.exporting import embedder
+    from gossamer.extras.speech.validation import _levels, _slot
+    from gossamer.extras.typed import TextEncoder
 
     root, command, _ = trained
     phonemes = dict(zip("abcdef", ("AA", "B", "K", "D", "EH", "F"), strict=True))
@@ -198,7 +198,7 @@ def test_a_model_with_a_dictionary_gets_a_text_encoder(trained, torch):
 
 
 def test_a_spliced_word_has_its_tones_although_nobody_said_it(trained):
-    from gossamer._extras.speech.splicing import Splicer
+    from gossamer.extras.speech.splicing import Splicer
 
     examples, cuts, _ = prepared(trained[0])
     letters = dict.fromkeys("".join(word for word, _ in trained[2]))  # Units are numbered as they first occur.
@@ -211,12 +211,12 @@ def test_a_spliced_word_has_its_tones_although_nobody_said_it(trained):
 
 
 def test_tuning_starts_at_its_parent_and_learns_commands(trained, torch):
-    from gossamer._extras.speech.exporting import frozen
-    from gossamer._extras.speech.household import draw_order
-    from gossamer._extras.speech.orders import Orders, phonemes_of
-    from gossamer._extras.speech.splicing import Splicer
-    from gossamer._extras.speech.tuning import Tuner
-    from gossamer._extras.typed import TextEncoder
+    from gossamer.extras.speech.exporting import frozen
+    from gossamer.extras.speech.household import draw_order
+    from gossamer.extras.speech.orders import Orders, phonemes_of
+    from gossamer.extras.speech.splicing import Splicer
+    from gossamer.extras.speech.tuning import Tuner
+    from gossamer.extras.typed import TextEncoder
 
     examples, cuts, _ = prepared(trained[0])
     order = draw_order(Random(0), ["fan"])
@@ -238,8 +238,8 @@ def test_tuning_starts_at_its_parent_and_learns_commands(trained, torch):
 
 
 def test_letters_reproduce_their_dictionary_and_guess_by_analogy():
-    from gossamer._extras.speech.spelling import train_letters
-    from gossamer._extras.typed.letters import Letters
+    from gossamer.extras.speech.spelling import train_letters
+    from gossamer.extras.typed.letters import Letters
 
     readings = {"bat": "B AE T", "tab": "T AE B", "bit": "B IH T", "tax": "T AE K S", "bite": "B AY T", "ax": "AE K S"}
     letters = Letters(train_letters({word: tuple(sounds.split()) for word, sounds in readings.items()}))

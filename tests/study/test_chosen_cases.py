@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from gossamer._study import load_study
 from gossamer.errors import GossamerError
-from gossamer.fleet._trial.study_verdict import judge_fleet_study
-from gossamer.runs._judging.studies import check_study
-from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.fleet.trial.study_verdict import judge_fleet_study
+from gossamer.runs.judging.studies import check_study
+from gossamer.runs.judging.thresholds import Thresholds
+from gossamer.trials import load_study
 from tests.study.small_study import write
 
 MEANS = {

@@ -16,12 +16,12 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer._study._copies import copy_files, in_mirror, with_copied_code
 from gossamer.cli import main
 from gossamer.experiment import MIRROR, Experiment, load_experiment
-from gossamer.runs._parcels import Sender, remove_copies, with_original_paths
-from gossamer.runs._ray import RayWorkers
+from gossamer.runs.parcels import Sender, remove_copies, with_original_paths
+from gossamer.runs.ray import RayWorkers
 from gossamer.runs.studying import find_problems
+from gossamer.trials.copies import copy_files, in_mirror, with_copied_code
 from tests.local_ray import local_ray
 from tests.models import test_boxes as boxes
 

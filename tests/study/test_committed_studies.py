@@ -15,9 +15,9 @@ import numpy as np
 import pytest
 
 from gossamer import models
-from gossamer._study import Outcome, Trial, load_study, table
 from gossamer.errors import ExperimentError
 from gossamer.runs import studying as _study
+from gossamer.trials import Outcome, Trial, load_study, table
 
 STUDIES = Path(__file__).parents[2] / "studies"
 COMMITTED = sorted(path.parent.name for path in STUDIES.glob("results/*/table.csv"))

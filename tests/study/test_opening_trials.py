@@ -254,7 +254,7 @@ def test_other_bits_are_refused_and_leave_no_run():
 
 
 def test_large_data_stay_in_their_place_and_a_change_is_named(monkeypatch, capsys):
-    monkeypatch.setattr("gossamer.experiment._kept_files._COPIED_BYTES_MOST", 100)
+    monkeypatch.setattr("gossamer.experiment.kept_files._COPIED_BYTES_MOST", 100)
     study_of()
     assert not list(Path("runs/s-study/copies").rglob("*.npz"))
     shutil.move("runs/s-study", "moved")

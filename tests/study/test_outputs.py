@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._study._outputs import is_own
-from gossamer._util.statistics import rank
 from gossamer.cli import main
 from gossamer.runs import studying
+from gossamer.trials.outputs import is_own
+from gossamer.util.statistics import rank
 from tests.messages import mentions
 from tests.study.small_study import Here
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._study import load_study, references_table
-from gossamer._study._latex import latex_table
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.runs import studying
+from gossamer.trials import load_study, references_table
+from gossamer.trials.latex import latex_table
 from tests.messages import mentions
 from tests.study.small_study import Here, write
 

@@ -20,12 +20,12 @@ from xml.etree import ElementTree
 import numpy as np
 import pytest
 
-from gossamer._study import Cache, Outcome, Study, Trial, figure, holm, load_study, one_interval, paired_p, rank
 from gossamer.cli import main as gossamer
 from gossamer.errors import ExperimentError
 from gossamer.record import read_run
 from gossamer.runs import studying as _study
 from gossamer.runs.studying import run_trial
+from gossamer.trials import Cache, Outcome, Study, Trial, figure, holm, load_study, one_interval, paired_p, rank
 from tests.link_fakes import small_job
 from tests.local_ray import local_ray
 from tests.messages import mentions
@@ -103,7 +103,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
     free = '"experiment.pace" = "free"'
     before = digest(), digest(free)
     (tmp_path / "table.json").write_text("other costs")
-    monkeypatch.setattr("gossamer._study._file.STANDARD", tmp_path / "table.json")
+    monkeypatch.setattr("gossamer.trials.file.STANDARD", tmp_path / "table.json")
     assert digest() == before[0] and digest(free) != before[1]  # free nodes take the time that the table says
 
 

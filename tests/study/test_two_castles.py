@@ -9,9 +9,9 @@ from scipy import stats
 
 import gossamer as gs
 from gossamer import models
-from gossamer._study import load_study
 from gossamer.experiment import load_experiment
 from gossamer.runs.studying import run_trial
+from gossamer.trials import load_study
 
 STUDIES = Path(__file__).parents[2] / "studies"
 EXPERIMENT = STUDIES / "two_castles/experiment.toml"

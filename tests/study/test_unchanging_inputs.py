@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._study import Cache, _file, load_study
 from gossamer.runs import studying
+from gossamer.trials import Cache, file, load_study
 from tests.messages import mentions
 from tests.study.small_study import Here
 
@@ -98,7 +98,7 @@ def before_trials(monkeypatch, action):
     def workers(*_):
         action()
         forget_imports()
-        for known in ("rules.program._FILES", "rules.program._LOADED", "_util.code_copy._LOADED"):
+        for known in ("rules.program._FILES", "rules.program._LOADED", "util.code_copy._LOADED"):
             monkeypatch.setattr(f"gossamer.{known}", {})
         return Here()
 
@@ -143,14 +143,14 @@ def test_baselines_and_tuning_read_the_copies_too(monkeypatch):
 
 
 def test_an_edit_while_the_trials_are_loaded_is_refused(monkeypatch):
-    load = _file.load_experiment
+    load = file.load_experiment
 
     def load_and_edit(*arguments, **options):
         experiment = load(*arguments, **options)
         Path("line.txt").write_text("0 1\n0 2\n")
         return experiment
 
-    monkeypatch.setattr(_file, "load_experiment", load_and_edit)
+    monkeypatch.setattr(file, "load_experiment", load_and_edit)
     with pytest.raises(gs.GossamerError, match="while the study was starting"):
         gs.study("s.toml", show=False)
 
@@ -188,8 +188,8 @@ def test_the_files_beside_the_weights_are_copied_with_them(tmp_path):
 
 
 def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(capsys, monkeypatch):
-    monkeypatch.setattr("gossamer._study._results.REVISION", 14)
-    monkeypatch.setattr("gossamer._study._results.corrections_since", lambda *_: [])
+    monkeypatch.setattr("gossamer.trials.results.REVISION", 14)
+    monkeypatch.setattr("gossamer.trials.results.corrections_since", lambda *_: [])
     gs.study("s.toml", out="out", show=False)
     for trial in load_study(Path("s.toml")).trials:
         earlier = trial.earlier_digests()[0]
@@ -203,8 +203,8 @@ def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(cap
 
 
 def test_trials_without_a_scaling_do_not_stand_for_those_with_one(monkeypatch):
-    monkeypatch.setattr("gossamer._study._results.REVISION", 15)
-    monkeypatch.setattr("gossamer._study._results.corrections_since", lambda *_: [])
+    monkeypatch.setattr("gossamer.trials.results.REVISION", 15)
+    monkeypatch.setattr("gossamer.trials.results.corrections_since", lambda *_: [])
     Path("measure.py").write_text("def measure(view): pass")
     gs.study("s.toml", out="out", show=False)
     cache = Cache(Path("out/trials"))

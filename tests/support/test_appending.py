@@ -2,7 +2,7 @@
 
 import os
 
-from gossamer._util.appending import append_bytes
+from gossamer.util.appending import append_bytes
 
 
 def test_a_short_write_is_continued(tmp_path, monkeypatch):

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer import native
-from gossamer._util.cache import cache_folder, make_cache_folder
 from gossamer.errors import GossamerError
+from gossamer.util.cache import cache_folder, make_cache_folder
 
 
 @pytest.fixture

@@ -11,11 +11,11 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer import native, toolchain
-from gossamer._util.cache import building, cached, forget_unused
-from gossamer._util.interrupts import in_threads, result_of, run_tool
-from gossamer.hil._idf import node_program
-from gossamer.native._rules import added_sources
-from gossamer.toolchain import _install
+from gossamer.hil.idf import node_program
+from gossamer.native.rules import added_sources
+from gossamer.toolchain import installing
+from gossamer.util.cache import building, cached, forget_unused
+from gossamer.util.interrupts import in_threads, result_of, run_tool
 
 needs_compiler = pytest.mark.skipif(not native.available(), reason="no C compiler here")
 DAMAGES = {
@@ -112,17 +112,17 @@ def test_esp_idf_builds_again_what_was_damaged(damage, name, monkeypatch):
 
 @each_damage
 def test_damaged_tools_count_as_not_installed(damage):
-    folder = _install.cache_folder()
-    for name in _install._STAMP, *_install._PROGRAMS, "lib/libc.so":
+    folder = installing.cache_folder()
+    for name in installing._STAMP, *installing._PROGRAMS, "lib/libc.so":
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(b"x" * 9000)
-    assert _install.is_installed()  # Earlier releases wrote no checksums.
-    _install._write_checksums(folder)
-    assert _install.is_installed() and toolchain.install() == folder
+    assert installing.is_installed()  # Earlier releases wrote no checksums.
+    installing._write_checksums(folder)
+    assert installing.is_installed() and toolchain.install() == folder
     (folder / "lib/libc.so").write_bytes(b"y" + b"x" * 8999)
-    assert not _install.is_installed(is_thorough=True)
+    assert not installing.is_installed(is_thorough=True)
     spoil(damage, folder / "lib/libc.so")
-    assert not _install.is_installed()
+    assert not installing.is_installed()
 
 
 def test_the_unfinished_files_of_earlier_releases_expire(cache):

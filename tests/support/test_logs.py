@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._results.logs import merged
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.link.lines import NodeLog, parse_stamped, stamped
+from gossamer.results.logs import merged
 
 WHEN = datetime(2026, 12, 9, 8, 20, 1, 123456, UTC)
 

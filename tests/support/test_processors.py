@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-import gossamer._util.cgroups
-import gossamer._util.processors
-from gossamer._util.processors import processors
+import gossamer.util.cgroups
+import gossamer.util.processors
+from gossamer.util.processors import processors
 
 
 @pytest.mark.parametrize(
@@ -39,12 +39,12 @@ def test_a_quota_counts(
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(os, "process_cpu_count", lambda: 64)
-    monkeypatch.setattr(gossamer._util.cgroups, "_GROUPS", tmp_path / "self")
-    monkeypatch.setattr(gossamer._util.cgroups, "_MOUNTS", tmp_path)
+    monkeypatch.setattr(gossamer.util.cgroups, "_GROUPS", tmp_path / "self")
+    monkeypatch.setattr(gossamer.util.cgroups, "_MOUNTS", tmp_path)
     assert processors() == count
 
 
 def test_elsewhere_there_are_no_control_groups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(gossamer._util.cgroups, "_GROUPS", tmp_path / "none")
+    monkeypatch.setattr(gossamer.util.cgroups, "_GROUPS", tmp_path / "none")
     monkeypatch.setattr(os, "process_cpu_count", lambda: 3)
     assert processors() == 3

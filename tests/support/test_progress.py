@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from gossamer._util import progress
-from gossamer._util.progress import report_progress, showing_progress, with_progress
+from gossamer.util import progress
+from gossamer.util.progress import report_progress, showing_progress, with_progress
 
 
 @pytest.fixture

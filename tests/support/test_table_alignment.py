@@ -1,6 +1,6 @@
 """The one function that aligns tables."""
 
-from gossamer._util.text import aligned
+from gossamer.util.text import aligned
 
 ROWS = [["case", "kB", "note"], ["a", "1,024", ""]]
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._system import system
-from gossamer._util.scratch import scratch_folder, sweep
-from gossamer._util.whole_folder import copy_files, entries, recover, whole_folder
 from gossamer.errors import GossamerError
+from gossamer.system import system
+from gossamer.util.scratch import scratch_folder, sweep
+from gossamer.util.whole_folder import copy_files, entries, recover, whole_folder
 from tests.kills import after_each_write, everything, remains_of, visible
 
 NEW = {"a": b"new a", "main": b"new main", "same": b"same", "sub": None, "sub/b": b"new b", "void": None}

@@ -19,9 +19,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._system import IS_LINUX
-from gossamer._util.files import bundled
 from gossamer.cli import main
+from gossamer.system import IS_LINUX
+from gossamer.util.files import bundled
 
 pytestmark = pytest.mark.long
 HOME = "Jürgens 模型"  # no single code page has both
@@ -84,10 +84,10 @@ def use_runs():
 
 
 def make_models():
-    from gossamer._extras.backbones.layers import Layers
-    from gossamer.codegen._formats.write import write as write_tflite
-    from gossamer.codegen._passes import shapes
+    from gossamer.codegen.formats.write import write as write_tflite
     from gossamer.codegen.ir import Activation, ConvOptions, DType, Tensor
+    from gossamer.codegen.passes import shapes
+    from gossamer.extras.backbones.layers import Layers
 
     draw, net = np.random.default_rng(0), Layers(Tensor("x", (1, 6, 6, 2), DType.FLOAT32))
     x = net.source

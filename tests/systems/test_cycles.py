@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.check import random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import host
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import Settings, Target
 from gossamer.models import zoo
-from gossamer.twin_emu._cycles import DEFAULT
-from gossamer.twin_emu._cycles.job import Job, build_job
-from gossamer.twin_emu._cycles.models import time_job
+from gossamer.twin_emu.cycles import DEFAULT
+from gossamer.twin_emu.cycles.job import Job, build_job
+from gossamer.twin_emu.cycles.models import time_job
 
 
 def linked(program, inputs, folder):

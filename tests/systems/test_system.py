@@ -14,25 +14,25 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._system import IS_LINUX, IS_WINDOWS, quoted, system
-from gossamer._util.files import bundled, write_together, write_whole
 from gossamer.cli import main
-from gossamer.experiment._annotations._yolo import _images_in
-from gossamer.experiment._data import DataSection, _found
+from gossamer.experiment.box_files.yolo import _images_in
+from gossamer.experiment.data import DataSection, _found
 from gossamer.native import FIRMWARE, shared_library
 from gossamer.runs.cores import on_cores
+from gossamer.system import IS_LINUX, IS_WINDOWS, quoted, system
+from gossamer.util.files import bundled, write_together, write_whole
 
 MODEL = str(bundled("models") / "zoo/digits_mlp/digits_mlp_int8.tflite")
 HOLDER = """
 import pathlib, sys
-from gossamer._system import system
+from gossamer.system import system
 with system.locked(pathlib.Path(sys.argv[1]), wait=False):
     print("held", flush=True)
     sys.stdin.read()
 """
 KEEPER = """
 import sys
-from gossamer._system import system
+from gossamer.system import system
 with system.removed_if_killed(sys.argv[1], 0):
     print("kept", flush=True)
     sys.stdin.read()
@@ -169,7 +169,7 @@ if IS_WINDOWS:
         assert main(["study", "s.toml", "-o", "out"]) == 0 and "1 of them cached" in capsys.readouterr().err
 
     def test_imported_traces_stay_whole_while_one_is_open(tmp_path):
-        from gossamer.fleet._traces.importing.output import replacing
+        from gossamer.fleet.traces.importing.output import replacing
 
         with replacing(tmp_path / "traces") as new:
             write_together(new, {"0.csv": b"old", "1.csv": b"old"})

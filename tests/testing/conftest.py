@@ -5,7 +5,7 @@ import shutil
 import numpy as np
 import pytest
 
-from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet, gossamer_run  # noqa: F401
+from gossamer.pytest_plugin import _gossamer_bench, gossamer_fleet, gossamer_run  # noqa: F401
 from tests.fleet.sensors import RATE_HZ, write_fleet
 from tests.testing.projects import APP, EXAMPLES
 

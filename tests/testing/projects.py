@@ -27,6 +27,6 @@ def failure(expect, *arguments, **options):
 
 
 def run_pytest(folder, *arguments):
-    command = [sys.executable, "-m", "pytest", "-p", "gossamer._pytest_plugin", "-q", *arguments]
+    command = [sys.executable, "-m", "pytest", "-p", "gossamer.pytest_plugin", "-q", *arguments]
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=300)

@@ -7,9 +7,9 @@ from xml.etree import ElementTree
 import pytest
 
 import gossamer as gs
-from gossamer._starters import begin
-from gossamer._testing.levels import Level, Levels
-from gossamer.fleet._image import recordings
+from gossamer.fleet.image import recordings
+from gossamer.starters import begin
+from gossamer.testing.levels import Level, Levels
 from tests.messages import mentions
 from tests.testing.projects import failure, run_pytest
 

@@ -12,8 +12,8 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._traces.synthetic.voices import synthetic_traces
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.traces.synthetic.voices import synthetic_traces
 from tests.messages import mentions
 from tests.testing.projects import ROOT, failure, run_pytest
 
@@ -162,7 +162,7 @@ def test_a_failure_shows_the_last_lines_and_keeps_the_folder_until_the_test_pass
     (kept,) = (tmp_path / "runs/failed").iterdir()
     for text in failed.stdout, (tmp_path / "junit.xml").read_text():
         assert mentions(text, "board 1 did not set pin 4 high", "last lines of board 0", "I lamp: starts", kept.name)
-    assert "_testing" not in failed.stdout
+    assert "gossamer/testing" not in failed.stdout
     assert "lamp: starts" in (kept / "fleet-1/nodes/node-00001.log").read_text()
     (tmp_path / "tests/test_lamp.py").write_text(test.format("4, high=False"))
     assert run_pytest(tmp_path).returncode == 0 and not kept.exists()
@@ -189,7 +189,7 @@ def test_pytest_does_not_rewrite_the_package(tmp_path):
     info = tmp_path / "installed-1.dist-info"  # This is how a wheel's plug-in looks to pytest.
     info.mkdir()
     (info / "METADATA").write_text("Name: installed\nVersion: 1\n")
-    (info / "entry_points.txt").write_text("[pytest11]\ngossamer = gossamer._pytest_plugin\n")
+    (info / "entry_points.txt").write_text("[pytest11]\ngossamer = gossamer.pytest_plugin\n")
     (info / "RECORD").write_text("gossamer/__init__.py,,\n")
     (tmp_path / "test_a.py").write_text(
         "from gossamer import errors\ndef test_a(): assert 'pytest' not in repr(type(errors.__loader__))"

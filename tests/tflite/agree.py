@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.host import build
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import Graph, Operator
 from gossamer.codegen.lower import Alias, Call, lower
 from gossamer.codegen.program import Settings, compile_graph

@@ -7,8 +7,6 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.codegen._passes import shapes  # noqa: F401 (registers the rules of all operators)
-from gossamer.codegen._passes._shape_rules import output_shapes
 from gossamer.codegen.ir import (
     Activation,
     AxisOptions,
@@ -23,6 +21,8 @@ from gossamer.codegen.ir import (
     PoolOptions,
     Tensor,
 )
+from gossamer.codegen.passes import shapes  # noqa: F401 (registers the rules of all operators)
+from gossamer.codegen.passes.shape_rules import output_shapes
 from gossamer.codegen.program import Program, Settings, compile_graph
 from tests.tflite.single import int8, int32, of_operators, plain
 

@@ -28,7 +28,7 @@ _NUMBERS = [0, 1, 2, 4, 127, 128, 255, 256, 2**15, 2**16 - 1, 2**31 - 1, 2**31, 
 
 def read(data: bytes) -> None:
     """Read, and let every ModelError pass."""
-    from gossamer.codegen._formats.read import parse_model
+    from gossamer.codegen.formats.read import parse_model
     from gossamer.codegen.ir import ModelError
 
     try:
@@ -39,7 +39,7 @@ def read(data: bytes) -> None:
 
 def compile_too(data: bytes) -> None:
     """Read and compile, and let every ModelError pass."""
-    from gossamer.codegen._formats.read import parse_model
+    from gossamer.codegen.formats.read import parse_model
     from gossamer.codegen.ir import ModelError
     from gossamer.codegen.program import compile_graph
 
@@ -52,7 +52,7 @@ def compile_too(data: bytes) -> None:
 @functools.cache
 def seeds(target: Callable[[bytes], None]) -> list[bytes]:
     """Return the files to start from; what compiles needs more operators than the reader does."""
-    from gossamer.codegen._formats.write import write
+    from gossamer.codegen.formats.write import write
     from gossamer.codegen.lower import supported, supported_reals
     from tests.tflite.random_graphs import random_graph
     from tests.tflite.reals import DRAW, Drawn, draw_map, small_net

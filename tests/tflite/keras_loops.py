@@ -46,7 +46,7 @@ def main() -> None:
     import tensorflow as tf
     import tf_keras
 
-    from gossamer.models._frameworks.keras import _in_order, _numbered
+    from gossamer.models.frameworks.keras import _in_order, _numbered
 
     draw = np.random.default_rng(0)
     stored = {}

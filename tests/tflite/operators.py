@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats._schema import KINDS
+from gossamer.codegen.formats.schema import KINDS
 from gossamer.codegen.ir import DType, Graph, Tensor
 from tests.tflite.single import Array, int32, one_operator, plain, quantized
 

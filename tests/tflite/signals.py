@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from gossamer.codegen._formats._schema import TYPE_OF
+from gossamer.codegen.formats.schema import TYPE_OF
 from gossamer.codegen.ir import Array, DType, Graph, Operator, Options, ReshapeOptions, SignalOptions, Tensor
 from tests.tflite.reals import Drawn, draw_pair
 from tests.tflite.single import int32, of_operators, one_operator, plain

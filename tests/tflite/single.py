@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import DType, Graph, Operator, Options, Quantization, Tensor
 
 Array = NDArray[Any]

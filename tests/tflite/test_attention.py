@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.check import check
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.check import check
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 from tests.node.test_parts_checked import run_checked

@@ -11,16 +11,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._extras.backbones import sources, timm
-from gossamer._extras.backbones.layers import Layers
 from gossamer.cli import main
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._quantization._quantizer import quantize_weights
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import ConvOptions, DType, Graph, LeakyOptions, Options, PoolOptions, Tensor
 from gossamer.codegen.program import Settings, Target, compile_graph
+from gossamer.codegen.quantization.quantizer import quantize_weights
 from gossamer.errors import GossamerError
+from gossamer.extras.backbones import sources, timm
+from gossamer.extras.backbones.layers import Layers
 from tests.outside import outside
 from tests.tflite.single import Array, int8, tflite_micro
 from tests.tflite.timm_weights import mobilenet_v3_weights, picture

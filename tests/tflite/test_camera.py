@@ -17,7 +17,7 @@ from scipy import ndimage
 from sklearn.datasets import load_sample_image
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import AxisOptions, DType, Graph, Operator, ReshapeOptions, Tensor
 from gossamer.errors import GossamerError
 from gossamer.native import FAST, FIRMWARE, shared_library

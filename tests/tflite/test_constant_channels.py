@@ -7,12 +7,12 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.codegen._esp32s3.channels import drop_constant_channels
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._passes import fold, shapes
+from gossamer.codegen.esp32s3.channels import drop_constant_channels
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import Activation, DenseOptions, Graph, Operator, Padding, ReshapeOptions
+from gossamer.codegen.passes import fold, shapes
 from tests.outside import outside
 from tests.tflite.chains import Chain
 from tests.tflite.single import int8, random_inputs

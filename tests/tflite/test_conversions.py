@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._conversions import conversions
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._label_files import read_labels
-from gossamer.codegen._labels import find_classes
+from gossamer.codegen.conversions import conversions
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, ModelError, Options, Tensor
+from gossamer.codegen.label_files import read_labels
+from gossamer.codegen.labels import find_classes
 from gossamer.codegen.program import compile_graph
 from gossamer.native import find_compiler
 from tests.tflite.single import int8, one_operator, plain, quantized

@@ -10,12 +10,12 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats import _schema
-from gossamer.codegen._formats.read import parse_model, read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._passes import cutting, shapes
+from gossamer.codegen.formats import schema
+from gossamer.codegen.formats.read import parse_model, read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import DType, FusedOptions, Graph, ModelError, Operator, Options, ReshapeOptions, Tensor
+from gossamer.codegen.passes import cutting, shapes
 from gossamer.codegen.program import compile_graph
 from tests.outside import outside
 from tests.tflite.agree import ours
@@ -131,7 +131,7 @@ def test_a_cut_removes_an_unsupported_operator(model: Path, monkeypatch: pytest.
     graph = residual()
     graph.operators[3] = replace(graph.operators[3], kind="POW")
     with monkeypatch.context() as patch:
-        patch.setitem(_schema.KINDS, "POW", _schema.Kind())
+        patch.setitem(schema.KINDS, "POW", schema.Kind())
         model.write_bytes(write(graph))
     gs.export(model, out=model.parent, cut=2)
     for options in ({}, {"cut": 3}, {"cut": 2, "split": True}):

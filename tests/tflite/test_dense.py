@@ -13,9 +13,9 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
 from gossamer.codegen.emit import emit
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
 from gossamer.codegen.ir import (
     Activation,
     ConvOptions,
@@ -29,7 +29,7 @@ from gossamer.codegen.ir import (
     Tensor,
 )
 from gossamer.codegen.kernels import sources_of
-from gossamer.codegen.lower import Table, _quantized, lower
+from gossamer.codegen.lower import Table, lower, quantized
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import CHECKED, FAST, executable, find_compiler
 from tests.tflite.agree import agree, call_of, ours
@@ -111,7 +111,7 @@ def test_scales_are_multiplied_in_float64_without_a_bias_too(compared: Compared)
 
 def test_factors_of_every_size(compared: Compared, monkeypatch: pytest.MonkeyPatch) -> None:
     """Shifts in both directions and none, biases that make halves; one kernel serves layers that only shift right."""
-    monkeypatch.setattr(_quantized, "fit", lambda _: None)
+    monkeypatch.setattr(quantized, "fit", lambda _: None)
     graphs = []
     for seed, least in enumerate((-28, -20, -9, -9)):
         draw = Drawn(8, seed)
@@ -133,7 +133,7 @@ def test_layers_with_and_without_fitted_formulas(
 ) -> None:
     """Groups and phases go on to their own channels in both forms; blocks of 16 channels, and what is left."""
     if not fitted:
-        monkeypatch.setattr(_quantized, "fit", lambda _: None)
+        monkeypatch.setattr(quantized, "fit", lambda _: None)
     draw = Drawn(15)
     graphs = [draw.dense(units=37, per_channel=False), draw.conv(groups=3, outputs=18, per_channel=False)]
     graphs += [draw.depthwise(channels=24 + seed) for seed in range(6)]
@@ -371,7 +371,7 @@ def test_constants_are_as_small_as_can_be(monkeypatch: pytest.MonkeyPatch) -> No
     for channel_bytes in (8, 9):
         tables = [field for field in call_of(graph).parameters.fields.values() if isinstance(field, Table)]
         assert sum(table.values.nbytes for table in tables) == 20 * 30 + 20 * channel_bytes + 2
-        monkeypatch.setattr(_quantized, "fit", lambda _: None)
+        monkeypatch.setattr(quantized, "fit", lambda _: None)
 
 
 Change = Callable[[Operator], None]

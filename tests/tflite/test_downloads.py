@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer._exporting.options import Kind, kind_of
-from gossamer._extras.esphome import export_bundle
-from gossamer.codegen._formats import _listing
-from gossamer.codegen._formats.read import read_model
+from gossamer.codegen.formats import listing
+from gossamer.codegen.formats.read import read_model
+from gossamer.exporting.options import Kind, kind_of
+from gossamer.extras.esphome import export_bundle
 from tests.messages import mentions
 
 ARRAY = b"const unsigned char model[] = {0x1c, 0x00, 0x00, 0x00, 0x54, 0x46, 0x4c, 0x33};"
@@ -121,7 +121,7 @@ def test_huge_archives_are_not_read(tmp_path: Path) -> None:
 
 
 def test_a_search_ends_but_finds_what_lies_near_the_top(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_listing, "_ENTRIES_MOST", 5)
+    monkeypatch.setattr(listing, "_ENTRIES_MOST", 5)
     path = download(tmp_path, {f"data/cats/{number}.png": b"" for number in range(9)}, "folder")
     assert "too large" in refusal(path)
     assert "net.onnx" in refusal(download(tmp_path, {"models/net.onnx": b""}, "folder"))

@@ -10,13 +10,13 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._arena.storage import Region
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import check as checking
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.accuracy import read_samples
+from gossamer.codegen.arena.storage import Region
 from gossamer.codegen.emit import emit
 from gossamer.codegen.export import check_name, export, write_all
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import check as checking
+from gossamer.codegen.inspection import host
+from gossamer.codegen.inspection.accuracy import read_samples
 from gossamer.codegen.ir import (
     Activation,
     Array,

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.codegen._arena.memory import Buffer, join
-from gossamer.codegen._inspection import host
-from gossamer.codegen._inspection.check import random_inputs
+from gossamer.codegen.arena.memory import Buffer, join
 from gossamer.codegen.emit import emit
+from gossamer.codegen.inspection import host
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.lower import supported
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import find_compiler

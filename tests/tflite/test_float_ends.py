@@ -9,10 +9,10 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._passes._float_ends import drop_float_ends
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, FusedOptions, Graph, Operator, Options
+from gossamer.codegen.passes.float_ends import drop_float_ends
 from tests.tflite.single import int8, of_operators, plain, tflite_micro
 
 

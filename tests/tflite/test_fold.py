@@ -12,13 +12,13 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.host import build
-from gossamer.codegen._passes.fold import fold
-from gossamer.codegen._passes.shapes import infer
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import Activation, DType, Graph, Operator, OperatorError, Options, Padding, Tensor
+from gossamer.codegen.passes.fold import fold
+from gossamer.codegen.passes.shapes import infer
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.single import int8, int32, litert, of_operators, plain, quantized, random_inputs, tflite_micro
 

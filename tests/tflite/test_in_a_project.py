@@ -11,10 +11,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.check import checked_inputs
-from gossamer.codegen._kernel_copies import copies
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.check import checked_inputs
 from gossamer.codegen.ir import Operator
+from gossamer.codegen.kernel_copies import copies
 from gossamer.codegen.kernels import _declarations
 from tests.tflite.chains import Chain
 from tests.tflite.single import int8, of_operators

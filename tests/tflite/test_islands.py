@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY, check
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY, check
 from gossamer.codegen.ir import (
     ConvOptions,
     DType,

@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._inspection import host
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.inspection import host
 from gossamer.codegen.ir import SCAN, DType, ModelError
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import check, random_inputs
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import check, random_inputs
 from gossamer.codegen.program import Settings
 from tests.outside import outside
 

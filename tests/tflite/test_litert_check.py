@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._inspection import litert, oracle
+from gossamer.codegen.inspection import litert, oracle
 from gossamer.models import zoo
 from tests.messages import mentions
 

@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossamer.codegen._arena._names import short_names
-from gossamer.codegen._arena.limits import check_flash, check_ram
-from gossamer.codegen._arena.memory import Buffer, Plan, Split, live_bytes, lowered, pack, split
+from gossamer.codegen.arena.limits import check_flash, check_ram
+from gossamer.codegen.arena.memory import Buffer, Plan, Split, live_bytes, lowered, pack, split
+from gossamer.codegen.arena.names import short_names
 from gossamer.codegen.ir import DType, ModelError, Operator, Tensor
 from tests.messages import mentions
 

@@ -9,15 +9,15 @@ import numpy as np
 import pytest
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import source
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._quantization import _quantizer
-from gossamer.codegen._quantization._quantizer import Mix, fitted, to_mixed
-from gossamer.codegen._quantization.quantize_model import measure_ranges
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import source
+from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.ir import DType, Graph, Operator, Options, Tensor
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization import quantizer
+from gossamer.codegen.quantization.quantize_model import measure_ranges
+from gossamer.codegen.quantization.quantizer import Mix, fitted, to_mixed
 from tests.tflite.agree import ours
 from tests.tflite.reals import real, small_net
 from tests.tflite.single import int32, of_operators, tflite_micro
@@ -118,7 +118,7 @@ def errors(graph: Graph, types: list[DType], end: DType) -> dict[str, float]:
 def test_every_operator_has_a_form_that_is_finer_than_int8() -> None:
     graph = every_kind()
     elsewhere = {"TILE", "SCAN"}  # tflite-micro lacks the first, and tests/onnx/test_loops.py has the second
-    assert {operator.kind for operator in graph.operators} == _quantizer._INTEGER_KINDS - elsewhere
+    assert {operator.kind for operator in graph.operators} == quantizer._INTEGER_KINDS - elsewhere
     found = errors(graph, [DType.INT16], DType.INT16)
     assert {name: error for name, error in found.items() if error > 1 / 2000} == {}
 

@@ -12,9 +12,9 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.host import build
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import Activation, DType, Graph, ModelError, Operator, Options, Tensor
 from gossamer.codegen.program import Settings, compile_graph
 from tests.node.test_parts_checked import run_checked
@@ -142,7 +142,7 @@ def test_resizing(compared: Compared) -> None:
 
 
 UNDER_SANITIZERS = """
-from gossamer.codegen._inspection.host import build
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import CHECKED
 from tests.tflite.moves import all_moves, beyond_tflite_micro

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Options
 from tests.messages import mentions
 from tests.tflite.single import one_operator, plain

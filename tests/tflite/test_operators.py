@@ -14,17 +14,17 @@ import pytest
 
 import gossamer as gs
 from gossamer.codegen import ir
-from gossamer.codegen._formats import _custom, _schema
-from gossamer.codegen._formats import write as writing
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection._judge_limits import clear_unwritten
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY, check
-from gossamer.codegen._passes._refusals import EXCEPTIONS, REFUSED_FORMS
 from gossamer.codegen._tools import operator_tables
+from gossamer.codegen.formats import custom, schema
+from gossamer.codegen.formats import write as writing
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY, check
+from gossamer.codegen.inspection.judge_limits import clear_unwritten
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Tensor
-from gossamer.codegen.lower._catalog import catalog
+from gossamer.codegen.lower.catalog import catalog
+from gossamer.codegen.passes.refusals import EXCEPTIONS, REFUSED_FORMS
 from gossamer.codegen.program import Settings, compile_graph
 from gossamer.native import FAST
 from tests.messages import mentions
@@ -248,10 +248,10 @@ def chain(kinds: Sequence[str]) -> Graph:
 
 
 def test_one_message_names_all_unsupported_operators(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(writing, "CUSTOM_KINDS", {*_custom.CUSTOM_KINDS, "ethos-u"})
+    monkeypatch.setattr(writing, "CUSTOM_KINDS", {*custom.CUSTOM_KINDS, "ethos-u"})
     with monkeypatch.context() as patch:
         for kind in ("ethos-u", "GELU", "SIGN", "POW"):
-            patch.setitem(_schema.KINDS, kind, _schema.Kind())
+            patch.setitem(schema.KINDS, kind, schema.Kind())
         data = write(chain(["ethos-u", "RELU", "GELU", "SIGN", "GELU", "POW"]))
     with pytest.raises(ModelError) as caught:
         parse_model(data, "m.tflite")

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import check, oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import check, oracle
 from gossamer.errors import GossamerError
 from tests.tflite.single import int8, int32, of_operators, one_operator, random_inputs
 

@@ -13,7 +13,7 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Operator, Tensor
 from gossamer.errors import GossamerError
 from gossamer.models import zoo

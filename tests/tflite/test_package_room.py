@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._package import _room
-from gossamer.codegen._package.kinds import Package
+from gossamer.codegen.package import free_memory
+from gossamer.codegen.package.kinds import Package
 from gossamer.models import zoo
 from tests.messages import mentions
 
@@ -26,7 +26,7 @@ from tests.messages import mentions
     ],
 )
 def test_flash(package: str, app_bytes: int, parts: list[str]) -> None:
-    warnings = list(_room.flash_warnings(Package(package), 900_000, app_bytes))
+    warnings = list(free_memory.flash_warnings(Package(package), 900_000, app_bytes))
     assert mentions(warnings, "900,000", *parts) if parts else not warnings
 
 
@@ -40,7 +40,7 @@ def test_flash(package: str, app_bytes: int, parts: list[str]) -> None:
     ],
 )
 def test_ram(package: str, ram_bytes: int, parts: list[str]) -> None:
-    warnings = list(_room.ram_warnings(Package(package), ram_bytes))
+    warnings = list(free_memory.ram_warnings(Package(package), ram_bytes))
     assert mentions(warnings, *parts) if parts else not warnings
 
 
@@ -50,10 +50,10 @@ def test_an_export_warns_only_if_the_chip_is_too_small(tmp_path: Path, monkeypat
 
     fitting = export()
     assert not fitting.warnings and "PSRAM" not in fitting.report
-    monkeypatch.setattr(_room, "CLASSIC_BLOCK_BYTES", 63)  # The input alone has 64 bytes.
+    monkeypatch.setattr(free_memory, "CLASSIC_BLOCK_BYTES", 63)  # The input alone has 64 bytes.
     # Only the vector code needs more than this, since it copies over 2,000 weights to RAM.
-    monkeypatch.setattr(_room, "FREE_RAM_BYTES", 2000)
-    monkeypatch.setattr(_room, "_DEFAULT_SCHEME_BYTES", 402_000)
+    monkeypatch.setattr(free_memory, "FREE_RAM_BYTES", 2000)
+    monkeypatch.setattr(free_memory, "_DEFAULT_SCHEME_BYTES", 402_000)
     tight = export()
     assert mentions(tight.report, "classic ESP32", "PSRAM", "--ram-limit")
     assert mentions(tight.warnings, "--ram-limit") and mentions(tight.warnings, "Huge APP")

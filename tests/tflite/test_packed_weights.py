@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DenseOptions, DType, Graph, ModelError, Operator, Tensor
 from tests.outside import outside
 from tests.tflite.test_read import schema

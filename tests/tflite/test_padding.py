@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossamer.codegen.ir import Graph, Padding
-from gossamer.codegen.lower._padding import fold_padding
+from gossamer.codegen.lower.padding import fold_padding
 from gossamer.codegen.program import compile_graph
 from tests.tflite.agree import agree
 from tests.tflite.cameras import Net, Sides

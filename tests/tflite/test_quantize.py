@@ -10,12 +10,12 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._inspection.check import random_inputs
-from gossamer.codegen._quantization.quantize import of_bytes, quantize_network
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.accuracy import quantize
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.quantize import of_bytes, quantize_network
 from gossamer.spec.constants import Init, LayerKind, Padding
 from gossamer.spec.nn import Layer, Model, Network, Shape, forward
 from tests.messages import mentions

@@ -14,17 +14,17 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.codegen import ir
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._inspection.check import random_inputs
-from gossamer.codegen._quantization._calibration import Wanted
-from gossamer.codegen._quantization._quantizer import fitted, to_int8
-from gossamer.codegen._quantization.quantize_file import quantize_on
-from gossamer.codegen._quantization.quantize_model import measure_ranges
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.accuracy import quantize
+from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, Options
 from gossamer.codegen.program import Settings, compile_graph
+from gossamer.codegen.quantization.calibration import Wanted
+from gossamer.codegen.quantization.quantize_file import quantize_on
+from gossamer.codegen.quantization.quantize_model import measure_ranges
+from gossamer.codegen.quantization.quantizer import fitted, to_int8
 from gossamer.errors import GossamerError
 from tests.tflite.reals import Drawn, draw_lstm, real, small_net
 from tests.tflite.single import int8, of_operators
@@ -181,7 +181,7 @@ def test_a_model_of_keras(model: Path, tmp_path: Path, monkeypatch: pytest.Monke
     class Converter:
         convert = staticmethod(model.read_bytes)
 
-    monkeypatch.setattr("gossamer.models._frameworks.keras.tensorflow", TensorFlow)
+    monkeypatch.setattr("gossamer.models.frameworks.keras.tensorflow", TensorFlow)
     for name in ("good.keras", "bad.h5"):
         (tmp_path / name).write_bytes(b"of Keras")
     assert read_model(tmp_path / "good.keras").operators

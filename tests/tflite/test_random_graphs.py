@@ -10,10 +10,10 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.host import build
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import ConvOptions, DType, Graph, Operator, Padding, PoolOptions
 from gossamer.codegen.lower import supported
 from gossamer.codegen.program import Settings, compile_graph

@@ -16,9 +16,9 @@ import pytest
 import tflite
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.read import parse_model, read_model
-from gossamer.codegen._formats.write import write
 from gossamer.codegen.export import export
+from gossamer.codegen.formats.read import parse_model, read_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import ModelError
 from gossamer.codegen.program import Settings, compile_graph
 from tests.messages import mentions

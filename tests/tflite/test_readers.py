@@ -12,10 +12,10 @@ import pytest
 import gossamer as gs
 from gossamer import toolchain
 from gossamer.cli import main
-from gossamer.codegen._formats import model_file
-from gossamer.codegen._formats._reader import Reader
-from gossamer.codegen._inspection import host
 from gossamer.codegen.export import compile_file
+from gossamer.codegen.formats import model_file
+from gossamer.codegen.formats.reader import Reader
+from gossamer.codegen.inspection import host
 from gossamer.codegen.ir import DenseOptions, DType, Graph, ModelError, Operator, OperatorError, Tensor
 from gossamer.codegen.program import Settings
 from tests.messages import mentions

@@ -11,8 +11,8 @@ import pytest
 from numpy.typing import NDArray
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY, check
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY, check
 from gossamer.codegen.ir import Graph, ModelError
 from gossamer.codegen.lower import supported_reals
 from gossamer.codegen.program import Settings, compile_graph

@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._inspection.host import build
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import Activation, DType, Graph, LstmOptions, OperatorError, SvdfOptions, Tensor
 from gossamer.codegen.lower import lower
-from gossamer.codegen.lower._wide import sigmoid_table
+from gossamer.codegen.lower.wide import sigmoid_table
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.agree import agree, drawn_scale, drawn_zero_point
 from tests.tflite.conftest import Compared

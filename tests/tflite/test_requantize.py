@@ -7,8 +7,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gossamer.codegen.lower._fixedpoint import split_multiplier
-from gossamer.codegen.lower._requantize import Channels, Fit, fit, fit_each, steps, sum_bounds
+from gossamer.codegen.lower.fixedpoint import split_multiplier
+from gossamer.codegen.lower.requantize import Channels, Fit, fit, fit_each, steps, sum_bounds
 
 RANGES = ((-128, 127), (-128, 127), (0, 127), (-7, 90), (127, 127))
 

@@ -9,15 +9,15 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._arena.storage import Region
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._passes import fold, shapes
-from gossamer.codegen._passes.streaming import stream
-from gossamer.codegen._rows.schedule import Pace, Stage, schedule
-from gossamer.codegen._rows.strips import Strip
+from gossamer.codegen.arena.storage import Region
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
 from gossamer.codegen.ir import AxisOptions, FusedOptions, Graph, ModelError, Padding
+from gossamer.codegen.passes import fold, shapes
+from gossamer.codegen.passes.streaming import stream
 from gossamer.codegen.program import Program, Settings, Target, compile_graph
+from gossamer.codegen.rows.schedule import Pace, Stage, schedule
+from gossamer.codegen.rows.strips import Strip
 from gossamer.native import CHECKED
 from tests.node.test_parts_checked import run_checked
 from tests.tflite.cameras import Net, camera_net, inverted_residuals, limited

@@ -12,13 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats import _schema
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._passes._shape_rules import output_shapes
-from gossamer.codegen._passes.fold import fold
-from gossamer.codegen._passes.shapes import infer
+from gossamer.codegen.formats import schema
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, Graph, ModelError, Operator, OperatorError, Options, Padding, Tensor
+from gossamer.codegen.passes.fold import fold
+from gossamer.codegen.passes.shape_rules import output_shapes
+from gossamer.codegen.passes.shapes import infer
 from tests.tflite.single import int8, int32, litert, of_operators, one_operator, plain, random_inputs
 
 SAME, VALID = Padding.SAME, Padding.VALID
@@ -77,9 +77,9 @@ def test_rules(kind: str, inputs: list[Tensor | None], options: Options, expecte
 
 
 def test_every_kind_has_a_rule() -> None:
-    for kind in _schema.KINDS:
+    for kind in schema.KINDS:
         with pytest.raises(OperatorError) as caught:
-            shapes_of(kind, [], 1, _schema.KINDS[kind].options())
+            shapes_of(kind, [], 1, schema.KINDS[kind].options())
         assert "not supported" not in caught.value.reason, kind
 
 
@@ -326,14 +326,14 @@ SHAPES = st.lists(st.integers(0, 5), max_size=5).map(tuple)
 
 @st.composite
 def wild_operators(draw: Any) -> Operator:
-    kind = draw(st.sampled_from(sorted(_schema.KINDS)))
+    kind = draw(st.sampled_from(sorted(schema.KINDS)))
     inputs: list[Tensor | None] = []
     for place in range(draw(st.integers(0, 5))):
         if draw(st.booleans()):
             inputs.append(int8(f"in{place}", draw(SHAPES)))
         else:
             inputs.append(int32(f"list{place}", draw(st.lists(NUMBERS, max_size=5) | NUMBERS)))
-    options = _schema.KINDS[kind].options()
+    options = schema.KINDS[kind].options()
     if isinstance(options, ir.AxisOptions):
         options = ir.AxisOptions(draw(NUMBERS))
     if isinstance(options, ir.SliceOptions):

@@ -10,12 +10,12 @@ import numpy as np
 import pytest
 from flatbuffers import flexbuffers
 
-from gossamer.codegen._formats._signal_options import SIGNAL_KINDS, options_bytes, parse_options
-from gossamer.codegen._formats._vectors import FileError
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.check import check
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.signal_options import SIGNAL_KINDS, options_bytes, parse_options
+from gossamer.codegen.formats.vectors import FileError
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.check import check
 from gossamer.codegen.ir import Activation, Array, DType, FusedOptions, Graph, ModelError, SignalOptions
 from gossamer.codegen.lower import supported_plain
 from gossamer.codegen.program import Settings, compile_graph

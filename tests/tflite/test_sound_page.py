@@ -13,8 +13,8 @@ import pytest
 from numpy.lib.stride_tricks import sliding_window_view
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import DenseOptions, DType, FusedOptions, Graph, Operator, Options, Tensor, Variable
 from tests.outside import outside
 from tests.pages import DOCS, read_section

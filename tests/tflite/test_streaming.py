@@ -10,12 +10,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import parse_model, read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY
-from gossamer.codegen._passes import fold, shapes
-from gossamer.codegen._passes._shape_rules import output_shapes
-from gossamer.codegen._passes.streaming import stream
+from gossamer.codegen.formats.read import parse_model, read_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY
 from gossamer.codegen.ir import (
     AxisOptions,
     ConvOptions,
@@ -32,6 +29,9 @@ from gossamer.codegen.ir import (
     ReshapeOptions,
     Tensor,
 )
+from gossamer.codegen.passes import fold, shapes
+from gossamer.codegen.passes.shape_rules import output_shapes
+from gossamer.codegen.passes.streaming import stream
 from gossamer.native import FAST
 from tests.outside import outside
 from tests.tflite.agree import ours

@@ -11,12 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
-from gossamer.codegen._inspection.check import with_byte_weights
-from gossamer.codegen._passes.subbyte import requantize
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
+from gossamer.codegen.inspection.check import with_byte_weights
 from gossamer.codegen.ir import DenseOptions, Graph, Operator
-from gossamer.codegen.lower._packing import pack_rows, readable, row_bytes
+from gossamer.codegen.lower.packing import pack_rows, readable, row_bytes
+from gossamer.codegen.passes.subbyte import requantize
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.agree import ours
 from tests.tflite.conftest import Compared

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import oracle
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import oracle
 from gossamer.codegen.ir import DType, Graph, LeakyOptions, OperatorError, Options, Quantization, Tensor
-from gossamer.codegen.lower import Table, _q31, lower
+from gossamer.codegen.lower import Table, lower, q31
 from tests.tflite.agree import agree, call_of, describe, drawn_scale, drawn_zero_point, is_alias
 from tests.tflite.conftest import Compared
 from tests.tflite.single import int8, litert, one_operator, plain, quantized
@@ -121,13 +121,13 @@ def test_what_changes_nothing_vanishes() -> None:
 @pytest.mark.parametrize("integer_bits", [4, 5])
 def test_exp_is_an_exponential(integer_bits: int) -> None:
     for x in np.random.default_rng(0).integers(-(2**31), 0, 200, endpoint=True).tolist():
-        assert _q31.exp(x, integer_bits) / 2**31 == pytest.approx(math.exp(x / 2 ** (31 - integer_bits)), abs=1e-6)
+        assert q31.exp(x, integer_bits) / 2**31 == pytest.approx(math.exp(x / 2 ** (31 - integer_bits)), abs=1e-6)
 
 
 def test_logistic_and_tanh_are_what_they_are_called() -> None:
     for x in np.random.default_rng(0).integers(-(2**31) + 1, 2**31, 200).tolist():
-        assert _q31.logistic(x) / 2**31 == pytest.approx(1 / (1 + math.exp(-x / 2**27)), abs=1e-6)
-        assert _q31.tanh(x) / 2**31 == pytest.approx(math.tanh(x / 2**27), abs=1e-6)
+        assert q31.logistic(x) / 2**31 == pytest.approx(1 / (1 + math.exp(-x / 2**27)), abs=1e-6)
+        assert q31.tanh(x) / 2**31 == pytest.approx(math.tanh(x / 2**27), abs=1e-6)
 
 
 def per_channel() -> Tensor:

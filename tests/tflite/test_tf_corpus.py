@@ -19,12 +19,12 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.check import FROM_C_LIBRARY, random_inputs
-from gossamer.codegen._passes import shapes
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.check import FROM_C_LIBRARY, random_inputs
 from gossamer.codegen.ir import ModelError
+from gossamer.codegen.passes import shapes
 from gossamer.codegen.program import Program, Settings, compile_graph
 from gossamer.errors import GossamerError
 from gossamer.native import FAST

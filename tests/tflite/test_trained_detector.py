@@ -9,11 +9,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._inspection.accuracy import quantize
-from gossamer.codegen._quantization.quantize import quantize_network
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
+from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.program import compile_graph
+from gossamer.codegen.quantization.quantize import quantize_network
 from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import Layer, forward
 from tests.tflite.test_quantize import CONV, ROOT, network

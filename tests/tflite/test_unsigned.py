@@ -9,9 +9,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization._unsigned import to_signed
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import (
     AxisOptions,
     ConvOptions,
@@ -23,6 +22,7 @@ from gossamer.codegen.ir import (
     Padding,
     Tensor,
 )
+from gossamer.codegen.quantization.unsigned import to_signed
 from tests.tflite.single import Array, int32, litert, of_operators, quantized, random_inputs, tflite_micro
 
 

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, ModelError, Options
 from tests.messages import mentions
 from tests.outside import outside

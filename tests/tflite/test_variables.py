@@ -9,10 +9,10 @@ import flatbuffers
 import numpy as np
 import pytest
 
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection.host import build
 from gossamer.codegen.emit import emit
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection.host import build
 from gossamer.codegen.ir import AxisOptions, FusedOptions, Graph, ModelError, Operator, Options, Tensor, Variable
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.agree import agree

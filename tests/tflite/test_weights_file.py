@@ -11,13 +11,13 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._inspection import host, oracle
-from gossamer.codegen._weights_file import _CHANNELS
 from gossamer.codegen.emit import emit, weights_file
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.inspection import host, oracle
 from gossamer.codegen.ir import DType, FusedOptions, Graph, Operator
 from gossamer.codegen.kernels import Q8
 from gossamer.codegen.program import Program, Settings, compile_graph
+from gossamer.codegen.weights_file import _CHANNELS
 from tests.pages import read_section
 from tests.tflite.chains import Chain
 from tests.tflite.single import int8, random_inputs

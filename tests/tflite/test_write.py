@@ -11,9 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossamer.codegen import ir
-from gossamer.codegen._formats import _schema
-from gossamer.codegen._formats.read import parse_model
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats import schema as schema_module
+from gossamer.codegen.formats.read import parse_model
+from gossamer.codegen.formats.write import write
 from tests.tflite.single import int8, int32, litert, of_operators, one_operator, plain, random_inputs, tflite_micro
 
 schema = pytest.importorskip(
@@ -117,8 +117,8 @@ def test_options_mean_the_same_to_others(kind: str, options: ir.Options, expecte
 
 def test_the_options_table_leaves_nothing_out() -> None:
     """Every kind with members stands in the table above, each kind of a group at least once."""
-    tables = {_schema.KINDS[kind].table for kind, _, _ in OPTIONS} | {"DivOptions", "ArgMinOptions"}
-    assert tables == {kind.table for kind in _schema.KINDS.values()} - {""}
+    tables = {schema_module.KINDS[kind].table for kind, _, _ in OPTIONS} | {"DivOptions", "ArgMinOptions"}
+    assert tables == {kind.table for kind in schema_module.KINDS.values()} - {""}
 
 
 def test_tensors_mean_the_same_to_others() -> None:
@@ -233,9 +233,9 @@ def tensors(draw: st.DrawFn, name: str, constant: bool) -> ir.Tensor:
 
 @st.composite
 def options(draw: st.DrawFn, kind: str) -> ir.Options:
-    found = _schema.KINDS[kind].options
-    written = {field.ours for field in _schema.KINDS[kind].fields} | (
-        {"shape"} if _schema.KINDS[kind].vector else set()
+    found = schema_module.KINDS[kind].options
+    written = {field.ours for field in schema_module.KINDS[kind].fields} | (
+        {"shape"} if schema_module.KINDS[kind].vector else set()
     )
     values: dict[str, Any] = {}
     for field in fields(found):
@@ -266,7 +266,7 @@ def graphs(draw: st.DrawFn) -> ir.Graph:
     inputs = [draw(tensors(next(names), False)) for _ in range(draw(st.integers(1, 2)))]
     values, operators = list(inputs), []
     for index in range(draw(st.integers(1, 5))):
-        kind = draw(st.sampled_from(sorted(_schema.KINDS)))
+        kind = draw(st.sampled_from(sorted(schema_module.KINDS)))
         taken: list[ir.Tensor | None] = [draw(st.sampled_from(values) | tensors(next(names), True))]
         taken += [  # only these may be left out
             draw(st.sampled_from(values) | st.none() | tensors(next(names), True))

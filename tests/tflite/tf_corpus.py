@@ -21,7 +21,7 @@ from typing import Any
 
 import numpy as np
 
-from gossamer.codegen._formats.read import parse_model
+from gossamer.codegen.formats.read import parse_model
 from gossamer.codegen.ir import ModelError
 from tests.tflite._tf_graphs import GRAPHS
 from tests.tflite._tf_refused import OTHERS
@@ -90,7 +90,7 @@ def _is_readable(name: str, content: bytes) -> bool:
 
 def convert_here(seed_: int, folder: Path, names: Sequence[str]) -> None:
     """Convert models into files of a folder; this is what the child processes do."""
-    from gossamer.models._tensorflow import seed, tensorflow
+    from gossamer.models.tensorflow import seed, tensorflow
 
     tf = tensorflow()
     for name in names:

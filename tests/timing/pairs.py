@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from gossamer._study import TimedOutcome
 from gossamer.experiment import load_experiment
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Cost
+from gossamer.trials import TimedOutcome
 from tests.link_fakes import small_job
 from tests.rules.test_learning import HEAD, METROPOLIS
 

@@ -9,7 +9,7 @@ import pytest
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.record import read_run
 from gossamer.runs.places import check_place, lockstep_note
 from tests.link_fakes import small_job

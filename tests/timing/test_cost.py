@@ -16,23 +16,23 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._api._watch import Curves
-from gossamer._network import Channel
-from gossamer._study import TimedOutcome
+from gossamer.api.watch import Curves
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import RadioSection, load_experiment
-from gossamer.experiment._placement import Placement
-from gossamer.native._plan import memory_plan
+from gossamer.experiment.placement import Placement
+from gossamer.native.plan import memory_plan
+from gossamer.network import Channel
 from gossamer.report import cost_lines
-from gossamer.report._tally import Tally
+from gossamer.report.tally import Tally
 from gossamer.runs.progress import BarProgress, LineProgress
 from gossamer.runs.studying import run_trial
 from gossamer.timing import Cost
-from gossamer.timing._clock import Clock
-from gossamer.timing._network import Counts
-from gossamer.timing._workload import Workload
+from gossamer.timing.clock import Clock
+from gossamer.timing.network import Counts
+from gossamer.timing.workload import Workload
 from gossamer.track import _curves
+from gossamer.trials import TimedOutcome
 from tests.conformance.test_equal import first_difference, run
 from tests.link_fakes import small_job
 from tests.messages import mentions
@@ -294,7 +294,7 @@ def test_gossipfl_pairs_only_nodes_with_power(tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("policy", ["gist", "gossipfl"])
 def test_rounds_cost_the_same_one_by_one(policy: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossamer.timing._links._AHEAD", 24)
+    monkeypatch.setattr("gossamer.timing.links._AHEAD", 24)
     small_job(tmp_path, nodes=4, policy={"name": policy}, link={"bandwidth_kbps": [100, 1000]})
     experiment = load_experiment(tmp_path / "small.toml", ["experiment.rounds=9"])
     usage = outcome_of(tmp_path / "small.toml", "experiment.rounds=9").usage

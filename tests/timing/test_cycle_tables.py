@@ -10,9 +10,9 @@ from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.spec.constants import FeatureType, LayerKind
 from gossamer.spec.nn import Model
-from gossamer.timing import Table, _tuned_layers
-from gossamer.timing._tuned import CYCLE_TABLES, board_table
-from gossamer.timing._workload import Workload
+from gossamer.timing import Table, tuned_layers
+from gossamer.timing.tuned import CYCLE_TABLES, board_table
+from gossamer.timing.workload import Workload
 
 FILE = Path(__file__).with_name("later_layers.toml")
 BATTERY = {"energy.battery_mah": 0.0012, "time.checkpoint_every": 0}
@@ -41,15 +41,15 @@ def test_every_kind_of_layer_has_fitted_terms(density, table):
     frozen = replace(model, layers=(model.layers[0], *(replace(layer, frozen=True) for layer in model.layers[1:])))
     for features in FeatureType:
         for work in (
-            _tuned_layers.evaluation(model, 4, features, density),
-            *(_tuned_layers.gradient(own, 4, features, 0, density) for own in (model, frozen)),
+            tuned_layers.evaluation(model, 4, features, density),
+            *(tuned_layers.gradient(own, 4, features, 0, density) for own in (model, frozen)),
         ):
             assert {term for term, count in work.items() if count} <= fitted.keys()
 
 
 def test_zeros_among_the_features_make_a_perceptron_faster():
     model = Model.dense((64, 32, 10))
-    sparse, dense = (board_table().of(_tuned_layers.gradient(model, 16, FeatureType.U8, 0, own)) for own in (0.2, 1))
+    sparse, dense = (board_table().of(tuned_layers.gradient(model, 16, FeatureType.U8, 0, own)) for own in (0.2, 1))
     assert sparse < 0.6 * dense
 
 

@@ -12,11 +12,11 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
-from gossamer.experiment._origins import describe_origins
+from gossamer.experiment.origins import describe_origins
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import predict
-from gossamer.timing._timeline import Timeline
-from gossamer.timing._workload import Workload
+from gossamer.timing.timeline import Timeline
+from gossamer.timing.workload import Workload
 from tests.messages import mentions
 from tests.timing.measured import COMPUTING, PLANTED, heap, slower, write_measured
 from tests.timing.pairs import FLASH_S, cost_of, outcome_of, pair

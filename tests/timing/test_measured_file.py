@@ -8,9 +8,9 @@ import pytest
 
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
-from gossamer.experiment._measurements import Measurements, read_measurements
-from gossamer.experiment._room import camera_block_bytes, fleet_room, node_room_bytes, wifi_block_bytes
-from gossamer.timing._measured import modelled_figures
+from gossamer.experiment.free_memory import camera_block_bytes, fleet_room, node_room_bytes, wifi_block_bytes
+from gossamer.experiment.measurements import Measurements, read_measurements
+from gossamer.timing.measured import modelled_figures
 from tests.messages import mentions
 from tests.timing.measured import ORIGIN, PLANTED, heap, slower, write_measured
 from tests.timing.pairs import pair

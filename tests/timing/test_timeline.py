@@ -10,16 +10,16 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._network import Timetable
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
+from gossamer.network import Timetable
 from gossamer.report import cost_lines
 from gossamer.spec.constants import COORDINATOR, METRIC_WORDS, PHASES, MessageType
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import fragment_message, pack_frame
 from gossamer.timing import predict
-from gossamer.timing._timeline import Timeline
-from gossamer.timing._workload import Workload
+from gossamer.timing.timeline import Timeline
+from gossamer.timing.workload import Workload
 from tests.archives import unpack
 from tests.link_fakes import KEY
 from tests.messages import mentions

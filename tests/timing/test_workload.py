@@ -28,8 +28,8 @@ from gossamer.timing import (
     round_work,
     traffic_of,
 )
-from gossamer.timing._layers import forward, gradient, product
 from gossamer.timing.calibration import BASE, CASES, HELD_OUT
+from gossamer.timing.layers import forward, gradient, product
 from tests.conformance.random_experiments import random_cnn_experiment, random_experiment
 from tests.conformance.test_equal import prepare as prepare_tables
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._extras.typed import EncoderError, TextEncoder, WordingError, beside, built_in, pronounce
+from gossamer.extras.typed import EncoderError, TextEncoder, WordingError, beside, built_in, pronounce
 from tests.messages import mentions
 
 ROOT = Path(__file__).parents[2]
@@ -62,7 +62,7 @@ def test_a_damaged_file_is_refused():
 
 @pytest.mark.long
 def test_the_package_loads_by_its_path_from_a_clone_without_links(tmp_path):
-    shutil.copytree(ROOT / "gossamer/_extras/typed", tmp_path / "gossamer/_extras/typed")
+    shutil.copytree(ROOT / "gossamer/extras/typed", tmp_path / "gossamer/extras/typed")
     shutil.copytree(MODELS, tmp_path / "models/speech")
     (tmp_path / "gossamer/models").write_text("../models")
     program = (
@@ -72,7 +72,7 @@ def test_the_package_loads_by_its_path_from_a_clone_without_links(tmp_path):
         "spec.loader.exec_module(typed);"
         "print(typed.built_in('english_2').prototype(typed.pronounce('stop', {})[0].phonemes))"
     )
-    command = [sys.executable, "-I", "-S", "-c", program, tmp_path / "gossamer/_extras/typed/__init__.py"]
+    command = [sys.executable, "-I", "-S", "-c", program, tmp_path / "gossamer/extras/typed/__init__.py"]
     assert subprocess.check_output(command, text=True).strip() == str(built_in("english_2").prototype(phonemes("stop")))
 
 

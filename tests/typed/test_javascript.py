@@ -1,4 +1,4 @@
-"""The browser's typed.js gives the same words, messages and numbers as gossamer._extras.typed."""
+"""The browser's typed.js gives the same words, messages and numbers as gossamer.extras.typed."""
 
 import json
 import random
@@ -8,7 +8,7 @@ import zlib
 
 import pytest
 
-from gossamer._extras.typed import WordingError, built_in, pronounce
+from gossamer.extras.typed import WordingError, built_in, pronounce
 from tests.fleet.browser.browser import needs_node
 from tests.typed.test_encoding import MODELS, ROOT
 from tests.typed.test_pronouncing import READINGS, REFUSALS, SOUNDS, WRONG_CORRECTIONS
@@ -63,12 +63,12 @@ def test_javascript_agrees_with_python(tmp_path):
         *(("stop", corrections, False) for corrections, _ in WRONG_CORRECTIONS),
         *((wording, {"Lúna": "l uw1 n ah0", "я": "Y AA"}, False) for wording in mixtures),
     ]
-    shutil.copytree(ROOT / "gossamer/_extras/browser/runtime", tmp_path / "runtime")
+    shutil.copytree(ROOT / "gossamer/extras/browser/runtime", tmp_path / "runtime")
     (tmp_path / "main.mjs").write_text(PROGRAM)
     command = [
         "node",
         tmp_path / "main.mjs",
-        ROOT / "gossamer/_extras/typed/english.letters",
+        ROOT / "gossamer/extras/typed/english.letters",
         MODELS / "english_2.text",
     ]
     results, crc, is_damage_found = json.loads(subprocess.check_output(command, input=json.dumps(cases).encode()))

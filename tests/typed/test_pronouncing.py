@@ -5,8 +5,8 @@ import string
 
 import pytest
 
-from gossamer._extras.typed import WordingError, pronounce
-from gossamer._extras.typed.letters import english
+from gossamer.extras.typed import WordingError, pronounce
+from gossamer.extras.typed.letters import english
 from tests.messages import mentions
 
 READINGS = {

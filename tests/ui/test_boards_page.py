@@ -15,11 +15,11 @@ import pytest
 from PIL import Image
 from scipy.signal import firwin, resample_poly
 
-from gossamer._extras.browser.site import write_site
-from gossamer._starters import begin
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._traces.trace import read_fleet_trace
+from gossamer.extras.browser.site import write_site
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.traces.trace import read_fleet_trace
 from gossamer.live import FileServer
+from gossamer.starters import begin
 from tests.fleet.browser.browser import needs_zig, starter_site
 from tests.fleet.browser.test_browser_runtime import site_of
 from tests.ui.browser import needs_browser

@@ -9,11 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._results.comparison import compare
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun
 from gossamer.record import RunReader, read_run
 from gossamer.report import Series, body, chart, render, size
+from gossamer.results.comparison import compare
 from tests.fakes import record_run
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "digits_gist.toml"

@@ -16,17 +16,17 @@ from urllib.request import urlopen
 import numpy as np
 import pytest
 
-from gossamer._study import Cache
-from gossamer._util.files import write_whole
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.live import LiveRun, LiveServer, LiveStudy
-from gossamer.live._drawing import Drawing
+from gossamer.live.drawing import Drawing
 from gossamer.record import Run, RunReader, read_run
 from gossamer.report import SCRIPT, Series, body, chart, document, size
 from gossamer.runs.stored_study import StoredStudy
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
+from gossamer.trials import Cache
+from gossamer.util.files import write_whole
 from tests.fakes import record_run
 from tests.messages import mentions
 from tests.ui.browser import needs_browser, open_tab
@@ -169,7 +169,7 @@ def test_a_free_node_stands_out_while_it_is_slow(tmp_path: Path) -> None:
 @pytest.mark.long
 @needs_browser
 def test_a_page_tells_when_its_run_has_fallen_silent(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gossamer.live._drawing._HELD_S", 0.2)
+    monkeypatch.setattr("gossamer.live.drawing._HELD_S", 0.2)
     cut(run, 7)
     set_finished(run, False)
     with open_tab() as tab, serve(run) as server:

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.codegen._arena.memory import Buffer, pack
-from gossamer.codegen._formats.read import read_model
-from gossamer.codegen._inspection.plan_page import Memory, page, program_page
+from gossamer.codegen.arena.memory import Buffer, pack
+from gossamer.codegen.formats.read import read_model
+from gossamer.codegen.inspection.plan_page import Memory, page, program_page
 from gossamer.codegen.program import Settings, compile_graph
 from tests.ui.browser import look, needs_browser
 

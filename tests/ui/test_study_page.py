@@ -17,15 +17,15 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._study import Cache, Description, Outcome, load_study, page
-from gossamer._study.status import Status, read_status
-from gossamer.cli import _live, main
+from gossamer.cli import live, main
 from gossamer.errors import GossamerError, RunError
 from gossamer.live import LiveStudy
 from gossamer.runs import studying
 from gossamer.runs.stored_study import StoredStudy
 from gossamer.runs.studying import StudyRequest, run_study
 from gossamer.runs.watching import Watcher
+from gossamer.trials import Cache, Description, Outcome, load_study, page
+from gossamer.trials.status import Status, read_status
 from tests.messages import mentions
 from tests.study.small_study import Here, write
 from tests.ui.browser import needs_browser, open_tab
@@ -110,7 +110,7 @@ def test_the_live_pages_show_what_the_report_shows(tmp_path, monkeypatch):
         assert tab.locator("#trial-0 .tip:visible b").inner_text() == "round 0", "updates keep the reader's place"
         tab.locator("#trial-0 summary").click()
         look()
-        monkeypatch.setattr(_live, "wait_for_interrupt", lambda address: (tab.goto(address), look()))
+        monkeypatch.setattr(live, "wait_for_interrupt", lambda address: (tab.goto(address), look()))
         assert main(["live", str(file), "--out", "out"]) == 0
         tab.goto(Path("out/report.html").resolve().as_uri())
         look()
@@ -247,9 +247,9 @@ def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, m
     cost = replace(small.cost, elapsed_s=elapsed_s, spent_j=spent_j)
     outcome = Outcome(correct, np.full(shape, 359), loss, sent, sent, sent, cost=cost)
     # These take most of the time, and their size is known.
-    monkeypatch.setattr("gossamer._study.study_page.warnings_of", lambda *_: ["a warning " * 30] * 5000)
-    monkeypatch.setattr("gossamer._study.page_trials.run_folder", lambda *_: Path("runs", "n" * 63))
-    monkeypatch.setattr("gossamer._study._file.Trial.digest", "0" * 24)
+    monkeypatch.setattr("gossamer.trials.study_page.warnings_of", lambda *_: ["a warning " * 30] * 5000)
+    monkeypatch.setattr("gossamer.trials.page_trials.run_folder", lambda *_: Path("runs", "n" * 63))
+    monkeypatch.setattr("gossamer.trials.file.Trial.digest", "0" * 24)
     trials = tuple(
         replace(
             study.trials[0],

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.errors import RunError
-from gossamer.twin_emu._containers._docker import (
+from gossamer.twin_emu.containers.containers import how_it_ended
+from gossamer.twin_emu.containers.docker import (
     INSTEAD,
     OWNER_LABEL,
     Guard,
@@ -28,7 +29,6 @@ from gossamer.twin_emu._containers._docker import (
     remove,
     sweep,
 )
-from gossamer.twin_emu._containers.containers import how_it_ended
 from gossamer.twin_emu.renode import OPTIONS
 from gossamer.twin_emu.renode.monitor import CONFIG, SETTINGS, environment
 

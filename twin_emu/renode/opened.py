@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from gossamer._util.keys import read_key
 from gossamer.errors import NodeLostError, RunError
 from gossamer.job import Job
 from gossamer.link import Patience
@@ -16,8 +15,9 @@ from gossamer.link.lines import Line, NodeLog
 from gossamer.link.remote_place import DONE_TO_NODES
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.place import Row, Tell, tell_nobody
-from gossamer.twin_emu._clusters.gateway import Elsewhere
+from gossamer.twin_emu.clusters.gateway import Elsewhere
 from gossamer.twin_emu.renode import KEY, SCRIPT
+from gossamer.util.keys import read_key
 
 _HOST: Final = "127.0.0.1"
 

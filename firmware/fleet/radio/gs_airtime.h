@@ -10,7 +10,7 @@
 #define GS_AIRTIME_US_PER_MS 333u /* for all boards together */
 #define GS_AIRTIME_SAVED_MS 2000u /* A board can save up, or owe, what it earns in this time. */
 #define GS_AIRTIME_OWED_US 20000u /* It can always spend so much, or an exchange would cost less than it takes. */
-#define GS_AIRTIME_FRAME_US 3700u /* This and the next are those of the model of ESP-NOW in gossamer/_network. */
+#define GS_AIRTIME_FRAME_US 3700u /* This and the next are those of the model of ESP-NOW in gossamer/network. */
 #define GS_AIRTIME_BYTE_US 23u
 
 /* Zeros are a full bucket. */

@@ -594,7 +594,7 @@
     X(DETECTION, detection)
 /* clang-format on */
 
-/* The scores of gossamer/rules/_scores.py: name, source, term and power of the weight. */
+/* The scores of gossamer/rules/scores.py: name, source, term and power of the weight. */
 #define GS_SCORES 12u
 /* clang-format off */
 #define GS_EACH_SCORE(X) \

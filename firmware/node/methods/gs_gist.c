@@ -23,7 +23,7 @@
 
    - The defaults differ. Their firmware ranks parameters by magnitude, and sends 6 messages from 3 segments. That is
      `score = "weight"`, `sends = 6` and `segments = 3`. We rank by the change in this round, and send 7 from 5.
-   - `_scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
+   - `scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
    - `success_base` is raised to a merge weight as it is, whereas they first normalize the weights.
    - By default, a node measures its success on a part of its own samples. Their nodes share a set with all classes.
    - The head, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.

@@ -9,7 +9,7 @@
 
 #define GS_HESSIAN_ARRAYS 4u /* For each output of a layer, gs_hessian.c keeps this many floats. */
 
-/* A row of the table of scores in gossamer/rules/_scores.py. */
+/* A row of the table of scores in gossamer/rules/scores.py. */
 typedef struct {
     uint8_t source; /* GS_FROM_... */
     uint8_t term;   /* GS_TERM_... */

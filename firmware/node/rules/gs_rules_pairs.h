@@ -2,7 +2,7 @@
 
    Between GS_RULES_PAIRS_BEGIN and GS_RULES_PAIRS_END, a processor with vectors does not copy models. It notes which model
    each array should hold, and takes their squared distances from a table that it fills in one pass over all of them. The
-   arrays are written at the end. gossamer/rules/_c/pairs.py ensures that nothing else uses them or the weights meanwhile.
+   arrays are written at the end. gossamer/rules/c/pairs.py ensures that nothing else uses them or the weights meanwhile.
    Bits, faults and steps are those of the plain loops, which all other processors run. */
 #ifndef GS_RULES_PAIRS_H
 #define GS_RULES_PAIRS_H

@@ -1,5 +1,5 @@
 /* A board of a fleet as a WebAssembly module. One instance is one start of one board, and its host provides the time, the
-   sensor and the radio (gossamer/_extras/browser/runtime/board.js). Nothing blocks, and there is only one task. */
+   sensor and the radio (gossamer/extras/browser/runtime/board.js). Nothing blocks, and there is only one task. */
 #ifndef GS_BROWSER_H
 #define GS_BROWSER_H
 

@@ -21,7 +21,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What is counted. The first five add up to the cycles. twin_emu/_cycles/chip.py has the same order. */
+/* What is counted. The first five add up to the cycles. twin_emu/cycles/chip.py has the same order. */
 typedef enum {
     GS_INSTRUCTIONS,
     GS_INTERLOCKS,

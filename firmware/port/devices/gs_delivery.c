@@ -1,4 +1,4 @@
-/* Report what the application delivers to the twin, which compares it with the trace (gossamer/fleet/_twin/devices). */
+/* Report what the application delivers to the twin, which compares it with the trace (gossamer/fleet/twin/devices). */
 #include "../pc/gs_line.h"
 #include "gs_models.h"
 

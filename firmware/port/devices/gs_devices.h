@@ -22,7 +22,7 @@ typedef enum {
     GS_DEVICE_I2C,
 } gs_device_kind_t;
 
-/* The content of GS_DEVICE_FILE, which gossamer/fleet/_twin/devices/setup.py writes from `fleet.device`. */
+/* The content of GS_DEVICE_FILE, which gossamer/fleet/twin/devices/setup.py writes from `fleet.device`. */
 typedef struct {
     /* These convert a trace's counts, with 16 fractional bits: to an accelerometer's counts at 2 g, to microvolts, or to
        the value of a register; and to a gyroscope's counts at 250 degrees per second. */

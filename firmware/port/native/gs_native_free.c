@@ -2,7 +2,7 @@
 #include "gs_lend.h"
 #include "gs_native_internal.h"
 
-/* In the handle of a frame (gossamer/_network/frames.py). */
+/* In the handle of a frame (gossamer/network/frames.py). */
 #define CORRUPTED (1 << 18)
 #define SLOT_SHIFT 20
 #define SLOT_MASK ((1 << 27) - 1)

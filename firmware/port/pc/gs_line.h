@@ -1,4 +1,4 @@
-/* The line to whoever runs this board (gossamer/fleet/_twin/boards.py): messages of a kind, a length and that many bytes. */
+/* The line to whoever runs this board (gossamer/fleet/twin/boards.py): messages of a kind, a length and that many bytes. */
 #ifndef GS_LINE_H
 #define GS_LINE_H
 

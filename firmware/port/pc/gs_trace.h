@@ -1,4 +1,4 @@
-/* What a board on this PC senses: rows of readings and pins, from a file that gossamer/fleet/_traces/trace.py writes. */
+/* What a board on this PC senses: rows of readings and pins, from a file that gossamer/fleet/traces/trace.py writes. */
 #ifndef GS_TRACE_H
 #define GS_TRACE_H
 

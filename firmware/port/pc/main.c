@@ -1,5 +1,5 @@
 /* A board of a fleet as a process on this PC: it runs the application as it is, with time, sensor, pins and air from
-   whoever started it (gossamer/fleet/_twin/boards.py).
+   whoever started it (gossamer/fleet/twin/boards.py).
 
        board FOLDER START MS [heap INTERNAL EXTERNAL MALLOCS_EXTERNAL REFUSES]
              [measured ERASE_US PAGE_US TRAINING_PERMILLE] [calls | timed [PRODUCTS_PER_MS] [sketch]]
@@ -64,7 +64,7 @@ static bool shares_outputs;
 static bool is_starting; /* from gs_os_open until the learning task first looks for frames */
 static char last_log[TEXT_BYTES];
 
-/* Frames that came and were not taken yet. There is no limit: gossamer/fleet/_twin/radio/espnow.py decides what a board would lose. */
+/* Frames that came and were not taken yet. There is no limit: gossamer/fleet/twin/radio/espnow.py decides what a board would lose. */
 typedef struct frame {
     struct frame *next;
     size_t len;

@@ -1,4 +1,4 @@
-/* Tell gossamer/fleet/_image/memory.py what an image needs of a board. Built with GS_LANES=1, as the chip's code is. */
+/* Tell gossamer/fleet/image/memory.py what an image needs of a board. Built with GS_LANES=1, as the chip's code is. */
 #include "gs_fleet.h"
 
 /* Returns the bytes that a board allocates, 0 if it refuses the image, and sets the bytes of a checkpoint. */

@@ -1,4 +1,4 @@
-/* Train and run a classifier on this PC with the core's own arithmetic, many steps in one call (gossamer/_fitting).
+/* Train and run a classifier on this PC with the core's own arithmetic, many steps in one call (gossamer/fitting).
    Results have the same bits on every machine. Functions return false if the model is invalid or memory runs out. */
 #ifndef GS_TRAINER_H
 #define GS_TRAINER_H

@@ -1,5 +1,5 @@
 /* The node's line over the Ethernet controller of QEMU's board, which moves a packet in about the time that the UART takes
-   for a byte. twin_emu/_machines/_ethernet.py is the other end, and describes the packets. */
+   for a byte. twin_emu/machines/ethernet.py is the other end, and describes the packets. */
 #ifndef GS_ETHERNET_H
 #define GS_ETHERNET_H
 

@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Desk, ExperimentFile, Json, Overrides, Overwrite, Ports
 from gossamer.cli.groups import exporting, running
+from gossamer.cli.options import PARTED_EXIT, Commands, Desk, ExperimentFile, Json, Overrides, Overwrite, Ports
 
 app = typer.Typer(cls=Commands, name="board", help="List, flash, test and measure boards.", rich_markup_mode=None)
 
@@ -42,19 +42,19 @@ def boards_(
     if machine is not None and (machine != "esp32s3" or port or not check):
         raise typer.BadParameter("--machine is for esp-emu: write --check --machine esp32s3, without --port")
     if module is not None:
-        from gossamer.cli._hil import check_modules
+        from gossamer.cli.hil import check_modules
 
         if check or json_:
             raise typer.BadParameter("--module cannot be combined with --check or --json")
         check_modules(port or [], module)
         return 0
     if check:
-        from gossamer.cli._check_board import check_boards, check_emulated
+        from gossamer.cli.check_board import check_boards, check_emulated
 
         is_well = check_emulated(as_json=json_) if machine else check_boards(port or [], as_json=json_)
         return 0 if is_well else 1
-    from gossamer.cli._hil import list_boards
-    from gossamer.cli._judge import aside, print_object
+    from gossamer.cli.hil import list_boards
+    from gossamer.cli.judge import aside, print_object
 
     with aside(json_):
         found = list_boards(port or [], ask, seconds)
@@ -74,7 +74,7 @@ def flash(
 
     The boards are flashed in parallel. Data that a board already has is not written again.
     """
-    from gossamer.cli._hil import flash_boards
+    from gossamer.cli.hil import flash_boards
     from gossamer.runs.bench import BenchRequest
 
     flash_boards(experiment, set_ or [], BenchRequest(tuple(port or ()), boards, agrees=yes))
@@ -106,8 +106,8 @@ def monitor(
 
     With a fleet, guesses are shown by name, and typing the name of a class teaches it.
     """
-    from gossamer.cli._board_save import save_readings
-    from gossamer.cli._hil import monitor as show
+    from gossamer.cli.board_save import save_readings
+    from gossamer.cli.hil import monitor as show
 
     if save is None:
         show(port or [], seconds, fleet)
@@ -125,7 +125,7 @@ def report(
 
     The board restarts, and keeps what it has learned.
     """
-    from gossamer.fleet._hardware.report import report_board
+    from gossamer.fleet.hardware.report import report_board
 
     for line in report_board(port or [], seconds):
         print(line, flush=True)
@@ -149,7 +149,7 @@ def selftest(
 
     If it does not, the command names the assumption that fails and exits with code 1.
     """
-    from gossamer.cli._selftest import examine
+    from gossamer.cli.selftest import examine
 
     if clock_mhz not in (160, 240):
         raise typer.BadParameter("--clock-mhz is 160 or 240")

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import Commands, ExperimentFile, Overrides
+from gossamer.cli.options import Commands, ExperimentFile, Overrides
 
 app = typer.Typer(
     cls=Commands, name="data", help="List data sets, and show how data is split among nodes.", rich_markup_mode=None
@@ -26,7 +26,7 @@ def show_data(
     ] = None,
 ) -> None:
     """Check an experiment's data, and plot which node has which samples."""
-    from gossamer.cli._data import show
+    from gossamer.cli.data import show
 
     show(experiment, set_ or [], out)
 
@@ -34,6 +34,6 @@ def show_data(
 @app.command("list")
 def list_data() -> None:
     """List the built-in data sets."""
-    from gossamer.cli._data import list_sets
+    from gossamer.cli.data import list_sets
 
     list_sets()

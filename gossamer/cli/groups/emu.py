@@ -7,8 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, ExperimentFile, Json, Manifest, Overrides
-from gossamer.cli.groups._thresholds import (
+from gossamer.cli.groups.thresholds import (
     EqualTo,
     Junit,
     MaxBytes,
@@ -20,6 +19,7 @@ from gossamer.cli.groups._thresholds import (
     StopAtTarget,
     TargetScore,
 )
+from gossamer.cli.options import PARTED_EXIT, Commands, ExperimentFile, Json, Manifest, Overrides
 
 app = typer.Typer(cls=Commands, name="emu", help="Run emulated nodes on a cluster or in Renode.", rich_markup_mode=None)
 
@@ -55,7 +55,7 @@ def emu_node(
 
     The environment variable GOSSAMER_KEY_FILE names the file that contains the run key.
     """
-    from gossamer.cli._emu import start_nodes
+    from gossamer.cli.emu_commands import start_nodes
 
     if start_nodes(experiment, set_ or [], node, gateway, keep, group_size):
         raise typer.Exit(PARTED_EXIT)
@@ -77,7 +77,7 @@ def emu_gateway(
     ] = False,
 ) -> None:
     """Connect remote nodes to the experiment's MQTT broker."""
-    from gossamer.cli._emu import start_gateway
+    from gossamer.cli.emu_commands import start_gateway
 
     start_gateway(experiment, set_ or [], listen, logs, batches=batch, once=once)
 
@@ -107,9 +107,9 @@ def emu_coordinator(
 
     If the coordinator is restarted, it resumes after the last recorded round.
     """
-    from gossamer.cli._emu import coordinate
     from gossamer.cli._run import check_thresholds, judged, run_thresholds, stop_score
-    from gossamer.cli._verdicts import judging
+    from gossamer.cli.emu_commands import coordinate
+    from gossamer.cli.verdicts import judging
 
     with judging("emu coordinator", experiment, json_, junit) as results:
         thresholds = run_thresholds(
@@ -128,7 +128,7 @@ def emu_clean(
 
     Containers of active runs and of other programs are kept.
     """
-    from gossamer.cli._emu import clean
+    from gossamer.cli.emu_commands import clean
 
     clean(images)
 
@@ -165,10 +165,10 @@ def emu_manifest(
 
     They define the broker, the gateway, the nodes and the coordinator, whose command gets the thresholds.
     """
-    from gossamer.cli._emu import write_manifest
     from gossamer.cli._run import check_thresholds, run_thresholds, stop_score
+    from gossamer.cli.emu_commands import write_manifest
     from gossamer.runs.jobs import load
-    from gossamer.twin_emu._clusters.manifest import default_image, run_name
+    from gossamer.twin_emu.clusters.manifest import default_image, run_name
 
     thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, None, max_lost, max_restarts)
     check_thresholds(thresholds, experiment, set_ or [])
@@ -197,7 +197,7 @@ def emu_renode(
 
     Use it to inspect and debug the nodes in Renode itself.
     """
-    from gossamer.cli._emu import write_renode
+    from gossamer.cli.emu_commands import write_renode
 
     if write_renode(experiment, set_ or [], out, first_port, run_):
         raise typer.Exit(PARTED_EXIT)

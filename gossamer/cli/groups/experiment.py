@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import Commands, ExperimentFile, Json, Overrides
 from gossamer.cli.groups import data, results, running
+from gossamer.cli.options import Commands, ExperimentFile, Json, Overrides
 
 app = typer.Typer(
     cls=Commands,
@@ -30,7 +30,7 @@ def check(experiment: ExperimentFile, set_: Overrides = None) -> None:
 def size(experiment: ExperimentFile, set_: Overrides = None, json_: Json = False) -> None:
     """Print a breakdown of the memory that one node needs."""
     from gossamer.cli._check import print_size
-    from gossamer.cli._judge import aside, print_object
+    from gossamer.cli.judge import aside, print_object
 
     with aside(json_):
         found = print_size(experiment, set_ or [])
@@ -51,7 +51,7 @@ def methods(
     ] = None,
 ) -> None:
     """List the published methods that policy.name can select."""
-    from gossamer.cli._methods import copy_method, list_methods, show_method
+    from gossamer.cli.methods import copy_method, list_methods, show_method
 
     if name is None and out is not None:
         raise typer.BadParameter("name the method to copy", param_hint="--out")
@@ -76,8 +76,8 @@ def schema(
 
     With them, an editor completes, explains and checks the options of experiment, fleet and study files.
     """
-    from gossamer._util.outputs import check_outputs, starting_with
-    from gossamer.cli._schemas import schema_files
+    from gossamer.cli.schemas import schema_files
+    from gossamer.util.outputs import check_outputs, starting_with
 
     files = schema_files()
     is_schema = starting_with(rb'\{\s*"\$schema": "[^"]*",\s*"title": "Gossamer \w+"')

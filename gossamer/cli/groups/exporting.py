@@ -7,7 +7,8 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import (
+from gossamer.cli.groups.trial_arguments import opened
+from gossamer.cli.options import (
     PARTED_EXIT,
     Feature,
     ForestLayout,
@@ -18,7 +19,6 @@ from gossamer.cli._options import (
     Precision,
     Target,
 )
-from gossamer.cli.groups.trial_arguments import opened
 
 Node = Annotated[
     str | None,
@@ -266,15 +266,15 @@ def codegen(
     --precision auto cannot keep the accuracy.
     """
     given = {key.rstrip("_"): value for key, value in locals().items() if _is_typed(context, key)}
-    from gossamer.cli import _codegen
+    from gossamer.cli import codegen as generating
 
     if json_ and (operators or cut == ["list"]):
         raise typer.BadParameter("--json reports an export, not a list")
     if operators:
-        _codegen.print_operators()
+        generating.print_operators()
     elif source is None:
         raise typer.BadParameter("name a model file, a run folder or an experiment's .toml")
-    elif not _codegen.export(source, out, given, samples_file, as_json=json_):
+    elif not generating.export(source, out, given, samples_file, as_json=json_):
         raise typer.Exit(PARTED_EXIT)
 
 
@@ -304,7 +304,7 @@ def bench(
     The measured cycles are shown next to the predicted ones. The exit code is 1 if the outputs differ from the expected
     ones.
     """
-    from gossamer.cli import _bench
+    from gossamer.cli import bench as benchmarking
 
-    if not _bench.bench(model, port, out):
+    if not benchmarking.bench(model, port, out):
         raise typer.Exit(PARTED_EXIT)

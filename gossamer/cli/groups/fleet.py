@@ -8,8 +8,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds, Verbose
-from gossamer.cli.groups._thresholds import (
+from gossamer.cli.groups.thresholds import (
     Accept,
     CheckBoards,
     FleetAccuracy,
@@ -20,6 +19,7 @@ from gossamer.cli.groups._thresholds import (
     MaxGaps,
     MinFound,
 )
+from gossamer.cli.options import PARTED_EXIT, Commands, Json, Overrides, Ports, Seeds, Verbose
 
 app = typer.Typer(
     cls=Commands,
@@ -147,7 +147,7 @@ def try_fleet(
     Each board is one process. Its sensor readings and button presses come from a trace.
     """
     if live:
-        from gossamer.cli._live import try_live
+        from gossamer.cli.live import try_live
 
         for_traces = {
             "--app": app_ is not None,
@@ -175,12 +175,12 @@ def try_fleet(
             raise typer.BadParameter(f"--live plays no traces and writes no results; leave out {', '.join(given)}")
         try_live(fleet, set_ or [])
         return
-    from gossamer._util.obstacle import OF_FLEETS
-    from gossamer.cli._fleet import print_tried
-    from gossamer.cli._next_step import after_trial, print_next
-    from gossamer.cli._verdicts import judging
-    from gossamer.fleet._trial.request import TryRequest
-    from gossamer.runs._judging.thresholds import Thresholds, of_boards
+    from gossamer.cli.fleet_try import print_tried
+    from gossamer.cli.next_step import after_trial, print_next
+    from gossamer.cli.verdicts import judging
+    from gossamer.fleet.trial.request import TryRequest
+    from gossamer.runs.judging.thresholds import Thresholds, of_boards
+    from gossamer.util.obstacle import OF_FLEETS
 
     thresholds = Thresholds(
         min_accuracy=min_accuracy,
@@ -263,8 +263,8 @@ def import_traces(
 
     `fleet try` and `fleet build` read these traces.
     """
-    from gossamer.cli._fleet_owner import print_imported
-    from gossamer.fleet._traces.importing.command import ImportRequest
+    from gossamer.cli.fleet_owner import print_imported
+    from gossamer.fleet.traces.importing.command import ImportRequest
 
     print_imported(ImportRequest(recordings, out, fleet, set_ or [], boards, untaught, labels, judged, class_ or []))
 
@@ -310,8 +310,8 @@ def build_fleet(
 
     These are the partition table, the fleet's image, and one identity per board.
     """
-    from gossamer._util.details import printer
-    from gossamer.cli._fleet_owner import build_library, build_partitions
+    from gossamer.cli.fleet_owner import build_library, build_partitions
+    from gossamer.util.details import printer
 
     say = printer(verbose)
     if package is not None:
@@ -366,10 +366,10 @@ def flash_fleet(
     A known board keeps its number, its kind and what it has learned, and a new board gets the next number. The network
     settings are remembered. If the command is interrupted, repeat it.
     """
-    from gossamer.cli._fleet_flash import flash
-    from gossamer.fleet._config.fleet import load_fleet
-    from gossamer.fleet._folder.default_folder import default_folder
-    from gossamer.fleet._hardware.command import FlashRequest
+    from gossamer.cli.fleet_flash import flash
+    from gossamer.fleet.config.fleet import load_fleet
+    from gossamer.fleet.folder.default_folder import default_folder
+    from gossamer.fleet.hardware.command import FlashRequest
 
     loaded = load_fleet(fleet, set_ or [])
     out = out or default_folder(fleet)
@@ -411,8 +411,8 @@ def update_fleet(
 
     One board tries it first, and rolls back if it gets less accurate. Then the others get it.
     """
-    from gossamer.cli._fleet_owner import list_releases, update_boards
-    from gossamer.fleet._broker.rollout import Plan
+    from gossamer.cli.fleet_owner import list_releases, update_boards
+    from gossamer.fleet.broker.rollout import Plan
 
     if (broker is not None) + cable + list_ != 1:
         raise typer.BadParameter("give one of --broker, --cable and --list")
@@ -443,7 +443,7 @@ def replay_boards(
 
     The exit code is 1 if any bit differs from what the boards computed.
     """
-    from gossamer.cli._fleet_replay import replay_fleets
+    from gossamer.cli.fleet_replay import replay_fleets
 
     if not replay_fleets(folders, set_ or [], seeds):
         raise typer.Exit(PARTED_EXIT)
@@ -465,7 +465,7 @@ def watch_fleet(
 
     The command shows which boards are online, and their rounds, accuracy and problems.
     """
-    from gossamer.cli._fleet_owner import watch_boards
+    from gossamer.cli.fleet_owner import watch_boards
 
     if out and record:
         raise typer.BadParameter("--record names the run folder, too: leave out --out")
@@ -504,7 +504,7 @@ def fetch_fleet(
 
     The result is a run folder for `report`, `compare` and `codegen`.
     """
-    from gossamer.cli._fleet_owner import fetch_boards
+    from gossamer.cli.fleet_owner import fetch_boards
 
     fetch_boards(built, broker, name, node or [], out, timeout)
 
@@ -532,7 +532,7 @@ def answer_fleet(
     This works for fleets with `ask` under [fleet]. With both --model and --person, the model answers at once, and the
     person can correct it.
     """
-    from gossamer.cli._fleet_owner import answer_boards
+    from gossamer.cli.fleet_owner import answer_boards
 
     if model is None and not person:
         raise typer.BadParameter("say who answers: --model FILE, --person, or both")
@@ -554,7 +554,7 @@ def forget_fleet(
     This works for fleets with model.kind = "examples", and for those that learn in bursts. In bursts, a board that is
     away keeps the lessons that it has not shared yet.
     """
-    from gossamer.cli._fleet_owner import forget_board
+    from gossamer.cli.fleet_owner import forget_board
 
     forget_board(built, board, broker, name, timeout)
 
@@ -574,7 +574,7 @@ def announce_fleet(
 
     Each board becomes a device with its prediction, accuracy and problems, and one button per class.
     """
-    from gossamer.cli._fleet_owner import announce_boards
+    from gossamer.cli.fleet_owner import announce_boards
 
     announce_boards(built, broker, name, prefix, about_ms, remove)
 
@@ -615,7 +615,7 @@ def backbone(
     A fleet uses the result as its front end. The command verifies the SHA-256 of the source file and prints its
     licence.
     """
-    from gossamer._extras.backbones.build import build_backbone
-    from gossamer.cli._codegen import CONSOLE
+    from gossamer.cli.codegen import CONSOLE
+    from gossamer.extras.backbones.build import build_backbone
 
     build_backbone(kind.value, source, out, calibrate, CONSOLE)

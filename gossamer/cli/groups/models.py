@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, Workers, WorkersEngine
+from gossamer.cli.options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, Workers, WorkersEngine
 
 app = typer.Typer(
     cls=Commands, name="models", help="Work with bundled, speech and ESPHome models.", rich_markup_mode=None
@@ -23,7 +23,7 @@ ModelFolder = Annotated[Path, typer.Option("--out", "-o", metavar="DIR", help="O
 @app.command("list")
 def list_() -> None:
     """List the bundled models."""
-    from gossamer.cli._codegen import list_models
+    from gossamer.cli.codegen import list_models
 
     list_models()
 
@@ -31,7 +31,7 @@ def list_() -> None:
 @app.command()
 def train(name: ModelName, out: ModelFolder = Path("build")) -> None:
     """Retrain a bundled model. Needs TensorFlow."""
-    from gossamer.cli._codegen import train_model
+    from gossamer.cli.codegen import train_model
 
     train_model(name, out)
 
@@ -39,7 +39,7 @@ def train(name: ModelName, out: ModelFolder = Path("build")) -> None:
 @app.command()
 def quantize(name: ModelName, out: ModelFolder = Path("build")) -> None:
     """Convert the output of `train` to int8 .tflite. Needs TensorFlow."""
-    from gossamer.cli._codegen import quantize_model
+    from gossamer.cli.codegen import quantize_model
 
     quantize_model(name, out)
 
@@ -53,7 +53,7 @@ def export(
     ] = False,
 ) -> None:
     """Compile a bundled model to C."""
-    from gossamer.cli._codegen import export_zoo_model
+    from gossamer.cli.codegen import export_zoo_model
 
     if not export_zoo_model(name, out, check_):
         raise typer.Exit(PARTED_EXIT)
@@ -74,8 +74,8 @@ def esphome(
 
     ESPHome can run the model by itself, or use it as a fleet's backbone if both ends are int8.
     """
-    from gossamer._exporting.common import number_of_bytes
-    from gossamer._extras.esphome import export_bundle
+    from gossamer.exporting.common import number_of_bytes
+    from gossamer.extras.esphome import export_bundle
 
     print(export_bundle(model, out, number_of_bytes(ram_limit, "--ram-limit")))
 
@@ -115,8 +115,8 @@ def speech(
 
     English commands need no training, because a model is built in. Repeat an interrupted command to continue.
     """
-    from gossamer._extras.speech.request import SpeechRequest
-    from gossamer.cli._speech import train_speech_model
+    from gossamer.cli.speech import train_speech_model
+    from gossamer.extras.speech.request import SpeechRequest
 
     train_speech_model(SpeechRequest(corpora, out, steps, seed, dictionary, noise or (), without, commands, talk or ()))
 
@@ -174,8 +174,8 @@ def fit(
     It writes the model as .tflite and C, its weights, and a report. Repeat an interrupted command to continue. Given a
     folder with a fleet's journals, it tunes the fleet's settings instead.
     """
-    from gossamer._fitting.run import FitRequest
-    from gossamer.cli._fit import run_fit
+    from gossamer.cli.fit import run_fit
+    from gossamer.fitting.run import FitRequest
 
     limits = ram, flash, ms
     where = jobs, engine.value, ray_address

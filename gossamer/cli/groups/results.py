@@ -8,7 +8,18 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import (
+from gossamer.cli.groups.thresholds import (
+    Junit,
+    MaxBytes,
+    MaxFalseAlarms,
+    MaxJoules,
+    MaxSeconds,
+    MinAccuracy,
+    MinFound,
+    TargetScore,
+)
+from gossamer.cli.groups.trial_arguments import Folder, Folders, list_trials, opened
+from gossamer.cli.options import (
     PARTED_EXIT,
     Figures,
     Jobs,
@@ -20,17 +31,6 @@ from gossamer.cli._options import (
     Workers,
     WorkersEngine,
 )
-from gossamer.cli.groups._thresholds import (
-    Junit,
-    MaxBytes,
-    MaxFalseAlarms,
-    MaxJoules,
-    MaxSeconds,
-    MinAccuracy,
-    MinFound,
-    TargetScore,
-)
-from gossamer.cli.groups.trial_arguments import Folder, Folders, list_trials, opened
 
 StudyOut = Annotated[
     Path | None,
@@ -63,7 +63,7 @@ def compare(
     A translated class is held against its Python draft within a tolerance. The exit code is 1 if the runs differ.
     """
     from gossamer.cli._compare import compare_runs
-    from gossamer.cli._judge import aside, describe_comparisons, print_object
+    from gossamer.cli.judge import aside, describe_comparisons, print_object
 
     with aside(json_):
         found = compare_runs(runs, report, junit)
@@ -82,7 +82,7 @@ def replay(
 
     The run must have been made on host, emu or hil. The exit code is 1 if any bit differs from the record.
     """
-    from gossamer.cli._replay import replay_run
+    from gossamer.cli.replay import replay_run
 
     if not replay_run(run, set_ or [], seeds):
         raise typer.Exit(PARTED_EXIT)
@@ -132,7 +132,7 @@ def live(
 
     The page is served on this machine until you press Ctrl-C.
     """
-    from gossamer.cli._live import show_live
+    from gossamer.cli.live import show_live
 
     show_live(run, port, out, cache)
 
@@ -164,7 +164,7 @@ def examples(
     ] = Path(),
 ) -> None:
     """Copy the bundled examples and studies to a folder."""
-    from gossamer.cli._new import copy_examples
+    from gossamer.cli.new import copy_examples
 
     copy_examples(out)
 
@@ -207,11 +207,11 @@ def study(
 
     Runs that already have a result are not repeated. Thresholds apply to each case's means over the seeds.
     """
-    from gossamer.cli._study import StudyRequest, run_studies
-    from gossamer.cli._verdicts import judging
     from gossamer.cli.serving import kept_on_terminal
-    from gossamer.runs._engines import check_engine
-    from gossamer.runs._judging.thresholds import Thresholds
+    from gossamer.cli.study import StudyRequest, run_studies
+    from gossamer.cli.verdicts import judging
+    from gossamer.runs.engines import check_engine
+    from gossamer.runs.judging.thresholds import Thresholds
 
     check_engine(engine.value, jobs, ray_address)
     request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live, figures)

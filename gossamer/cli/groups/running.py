@@ -8,7 +8,22 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
-from gossamer.cli._options import (
+from gossamer.cli.groups.thresholds import (
+    Accept,
+    CheckBoards,
+    EqualTo,
+    Junit,
+    MaxBytes,
+    MaxJoules,
+    MaxLost,
+    MaxRestarts,
+    MaxSeconds,
+    MinAccuracy,
+    StopAtTarget,
+    TargetScore,
+)
+from gossamer.cli.groups.trial_arguments import opened
+from gossamer.cli.options import (
     BuildTarget,
     Desk,
     Engine,
@@ -25,21 +40,6 @@ from gossamer.cli._options import (
     Virtual,
     Where,
 )
-from gossamer.cli.groups._thresholds import (
-    Accept,
-    CheckBoards,
-    EqualTo,
-    Junit,
-    MaxBytes,
-    MaxJoules,
-    MaxLost,
-    MaxRestarts,
-    MaxSeconds,
-    MinAccuracy,
-    StopAtTarget,
-    TargetScore,
-)
-from gossamer.cli.groups.trial_arguments import opened
 
 if TYPE_CHECKING:
     from gossamer.runs.bench import BenchRequest
@@ -167,7 +167,7 @@ def new(
 
     The command also prints what to run next.
     """
-    from gossamer.cli._new import new as begin
+    from gossamer.cli.new import new as begin
 
     begin(
         name,
@@ -274,8 +274,6 @@ def run(
 
     Given a run folder instead, it runs nothing and judges the recorded results.
     """
-    from gossamer._util.obstacle import OF_EXPERIMENTS
-    from gossamer.cli._next_step import after_run, print_next
     from gossamer.cli._run import (
         RunRequest,
         check_needs,
@@ -286,14 +284,16 @@ def run(
         stop_score,
         write_figures,
     )
-    from gossamer.cli._verdicts import judging
+    from gossamer.cli.next_step import after_run, print_next
     from gossamer.cli.serving import kept_on_terminal
+    from gossamer.cli.verdicts import judging
     from gossamer.errors import GossamerError
     from gossamer.record import is_run, read_run
     from gossamer.report import check_matplotlib
-    from gossamer.runs._judging.boards import watch_rounds
-    from gossamer.runs._judging.newer import naming_newer_run
-    from gossamer.runs._judging.thresholds import of_boards
+    from gossamer.runs.judging.boards import watch_rounds
+    from gossamer.runs.judging.newer import naming_newer_run
+    from gossamer.runs.judging.thresholds import of_boards
+    from gossamer.util.obstacle import OF_EXPERIMENTS
 
     if live and on is not Where.HIL and port and port[0].isdigit():
         mend = f"leave it out, or show the run with `gossamer live FOLDER --port {port[0]}`"
@@ -386,8 +386,8 @@ def worst(
 
     The result is an experiment file that contains these faults.
     """
-    from gossamer.cli._judge import aside, print_object
-    from gossamer.cli._worst import WorstRequest, search_worst
+    from gossamer.cli.judge import aside, print_object
+    from gossamer.cli.worst import WorstRequest, search_worst
 
     sets, kinds = tuple(set_ or ()), tuple(only or ())
     request = WorstRequest(experiment, sets, budget, faults, hurt.value, seed, jobs, out, reach, kinds)
@@ -436,8 +436,8 @@ def build(
     json_: Json = False,
 ) -> None:
     """Build a node's firmware and report its memory use."""
-    from gossamer.cli._build import build_board, build_firmware, build_partitions
-    from gossamer.cli._judge import aside, print_object
+    from gossamer.cli.build import build_board, build_firmware, build_partitions
+    from gossamer.cli.judge import aside, print_object
 
     if measure and target is not BuildTarget.QEMU:
         raise typer.BadParameter("--measure runs a round, and so goes with --target qemu")
@@ -513,7 +513,7 @@ def calibrate(
 
     With an experiment, the emulator measures instructions, and boards measure clock cycles.
     """
-    from gossamer.cli import _calibrate
+    from gossamer.cli import calibrate as calibration
 
     bench = _bench_request(on, virtual, port, boards, agrees=yes)
     if on not in (Where.EMU, Where.HIL):
@@ -523,7 +523,7 @@ def calibrate(
     if cycles and (bench is not None or predict or fit or table is not None):
         raise typer.BadParameter("--cycles cannot be combined with --predict, --fit, --table or --on hil")
     if experiment is None and bench is not None:
-        from gossamer.cli._measure import measure
+        from gossamer.cli.measure import measure
 
         if set_ or table is not None or boards is not None or (rounds, cycles_per_instruction) != (2, 1.0):
             raise typer.BadParameter(
@@ -539,11 +539,13 @@ def calibrate(
     if fit == (experiment is not None):
         raise typer.BadParameter("name an experiment's .toml, give --on hil to measure boards, or give --fit")
     if experiment is None:
-        _calibrate.fit_table(out or Path("cost-table.json"))
+        calibration.fit_table(out or Path("cost-table.json"))
         return 0
-    request = _calibrate.Request(experiment, tuple(set_ or ()), table, rounds, clock_mhz, cycles_per_instruction, bench)
+    request = calibration.Request(
+        experiment, tuple(set_ or ()), table, rounds, clock_mhz, cycles_per_instruction, bench
+    )
     if cycles:
-        _calibrate.show_cycles(request)
+        calibration.show_cycles(request)
     else:
-        _calibrate.show(request, measure=not predict)
+        calibration.show(request, measure=not predict)
     return 0

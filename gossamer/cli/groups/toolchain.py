@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli._options import Commands, Compilers
+from gossamer.cli.options import Commands, Compilers
 
 app = typer.Typer(
     cls=Commands,
@@ -24,7 +24,7 @@ def install(
 
     They are unpacked from Debian packages, which needs no root access.
     """
-    from gossamer.cli._toolchain import install as install_tools
+    from gossamer.cli.toolchain_commands import install as install_tools
 
     install_tools(force)
 
@@ -32,7 +32,7 @@ def install(
 @app.command()
 def status() -> None:
     """List the available compilers and emulators."""
-    from gossamer.cli._toolchain import print_status
+    from gossamer.cli.toolchain_commands import print_status
 
     print_status()
 
@@ -44,6 +44,6 @@ def path(
     ] = None,
 ) -> None:
     """Print the compiler's path."""
-    from gossamer.cli._toolchain import print_path
+    from gossamer.cli.toolchain_commands import print_path
 
     print_path(prefer.value if prefer else None)

@@ -9,9 +9,9 @@ A method that is rewritten gets a new hash. The runs and fleets that began with 
 
 from typing import Any
 
-from gossamer.rules._library import import_class
-from gossamer.rules.methods._names import METHODS, source_of
-from gossamer.rules.methods._privacy import DELTA, epsilon
+from gossamer.rules.library import import_class
+from gossamer.rules.method_names import METHODS, source_of
+from gossamer.rules.method_privacy import DELTA, epsilon
 
 __all__ = ["DELTA", "METHODS", "epsilon", "source_of"]
 

@@ -9,7 +9,7 @@ options and of the kept fields therefore must not change.
 
 from typing import Any
 
-from gossamer.rules._library import import_class
+from gossamer.rules.library import import_class
 
 
 def __getattr__(name: str) -> Any:

@@ -1,10 +1,9 @@
 """Define, train and evaluate models, many nodes at once, in the exact order of SPEC.md 3."""
 
-from gossamer.spec._tasks.classification import softmax_loss
-from gossamer.spec.nn._blocks import F32, I64, Bool, blocks, ordered_sum
-from gossamer.spec.nn._faults import Fault, faults, faults_of_layer
-from gossamer.spec.nn._model import Block, Layer, Model, Shape, task_words
-from gossamer.spec.nn._train import (
+from gossamer.spec.nn.layer_faults import Fault, faults, faults_of_layer
+from gossamer.spec.nn.model import Block, Layer, Model, Shape, task_words
+from gossamer.spec.nn.ordered_sums import F32, I64, Bool, blocks, ordered_sum
+from gossamer.spec.nn.train import (
     Dropout,
     Measured,
     Network,
@@ -16,6 +15,7 @@ from gossamer.spec.nn._train import (
     measure,
     success,
 )
+from gossamer.spec.tasks.classification import softmax_loss
 
 __all__ = [
     "F32",

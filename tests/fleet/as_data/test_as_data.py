@@ -13,17 +13,17 @@ import pytest
 
 import gossamer as gs
 from gossamer import models
-from gossamer._study import load_study
-from gossamer._study._outputs import write_outputs
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, dump, load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._trial import study as fleet_study
-from gossamer.fleet._trial.study_file import FleetOutcome, load_fleet_study
-from gossamer.fleet._trial.study_report import FleetEnding
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.trial import study as fleet_study
+from gossamer.fleet.trial.study_file import FleetOutcome, load_fleet_study
+from gossamer.fleet.trial.study_report import FleetEnding
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP
 from gossamer.record import read_run
+from gossamer.trials import load_study
+from gossamer.trials.outputs import write_outputs
 from tests.archives import unpack
 from tests.messages import mentions
 

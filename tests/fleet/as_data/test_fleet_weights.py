@@ -15,12 +15,12 @@ from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import dump, load_experiment
-from gossamer.fleet._as_data.tables import fleet_tables
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.learned_rows import row_checksum, write_learned_rows
-from gossamer.fleet._image.samples_file import dump_samples
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._image.weights_file import Given
+from gossamer.fleet.as_data.tables import fleet_tables
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.learned_rows import row_checksum, write_learned_rows
+from gossamer.fleet.image.samples_file import dump_samples
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.image.weights_file import Given
 from gossamer.job import Job
 from gossamer.record import read_run
 from gossamer.report import read_bursts

@@ -14,15 +14,15 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization.quantize import quantize_network
-from gossamer.fleet._broker.person import Interview
-from gossamer.fleet._broker.questions import Answerer, Question
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.weights_file import Given, front_of
-from gossamer.fleet._trial.teacher import ModelTeacher
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.quantization.quantize import quantize_network
+from gossamer.fleet.broker.person import Interview
+from gossamer.fleet.broker.questions import Answerer, Question
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.weights_file import Given, front_of
+from gossamer.fleet.trial.teacher import ModelTeacher
 from gossamer.spec.nn import Model, Network
 from tests.fleet.asking import CLASSES, SCALING, matrix, write_models, write_panel, write_teacher
 from tests.hil.idf.nodes import Board

@@ -12,13 +12,13 @@ from unittest.mock import Mock
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._broker.burst_log import BurstLog
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import Entry
-from gossamer.fleet._protocol.owner import Heard, Owner
+from gossamer.fleet.broker.burst_log import BurstLog
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import Entry
+from gossamer.fleet.protocol.owner import Heard, Owner
 from gossamer.report import BurstPart, read_bursts
-from gossamer.report._bursts import bursts_section
+from gossamer.report.bursts import bursts_section
 from gossamer.spec.constants import BurstEvent, Note
 from tests.archives import unpack
 from tests.messages import mentions
@@ -104,7 +104,7 @@ def test_a_burst_that_is_not_yet_written_is_stored_when_the_watcher_is_interrupt
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     unpack(Path(__file__).parents[2] / "stored/fleet-hidden.tar.gz", tmp_path)
-    monkeypatch.setattr("gossamer.fleet._broker.watch.WRITE_EVERY_S", math.inf)
+    monkeypatch.setattr("gossamer.fleet.broker.watch.WRITE_EVERY_S", math.inf)
     notes = [Entry(0, Note.BURST, struct.pack("<III", BurstEvent.JOINED, number, 0)) for number in (4, 5)]
     monkeypatch.setattr(Owner, "hear", Mock(side_effect=[Heard(0, told=(entry,)) for entry in notes]))
     out = tmp_path / "out"

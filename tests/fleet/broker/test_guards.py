@@ -14,11 +14,11 @@ from typing import NoReturn
 import pytest
 
 from gossamer import record
-from gossamer.cli import _fleet, main
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._trial import trial as trying
-from gossamer.fleet._twin import boards
+from gossamer.cli import fleet_try, main
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.trial import trial as trying
+from gossamer.fleet.twin import boards
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from gossamer.spec.constants import COORDINATOR, MessageType
@@ -45,11 +45,11 @@ def test_a_second_try_leaves_a_running_one_alone(
     codes: list[int] = []
 
     def start_another(*_: object) -> None:
-        monkeypatch.setattr(_fleet, "_tell", lambda *_: None)
+        monkeypatch.setattr(fleet_try, "_tell", lambda *_: None)
         if not codes:
             codes.append(main(words))
 
-    monkeypatch.setattr(_fleet, "_tell", start_another)
+    monkeypatch.setattr(fleet_try, "_tell", start_another)
     assert main(words) == 0 and codes == [2]
     assert mentions(capfd.readouterr().err, "fleet try", "running")
     assert main(["fleet", "replay", str(tmp_path / "out")]) == main(words) == 0

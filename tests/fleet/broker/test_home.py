@@ -11,11 +11,11 @@ import pytest
 from jinja2.sandbox import SandboxedEnvironment
 
 from gossamer.cli import main
-from gossamer.fleet._broker.entities import replacing
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._broker.person import Interview, questions_discovery
-from gossamer.fleet._broker.questions import Question
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.broker.entities import replacing
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.broker.person import Interview, questions_discovery
+from gossamer.fleet.broker.questions import Question
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from tests.fleet.sensors import write_fleet
@@ -171,7 +171,7 @@ def test_a_reply_means_its_class_whatever_was_announced():
 @pytest.mark.realtime
 def test_announcing_again_removes_what_the_fleet_no_longer_has(file_of, tmp_path, monkeypatch, capsys):
     pytest.importorskip("paho")
-    monkeypatch.setattr("gossamer.link._mqtt_client._RETAINED_PAUSE_S", 0.5)
+    monkeypatch.setattr("gossamer.link.mqtt_client._RETAINED_PAUSE_S", 0.5)
     out = str(tmp_path / "out")
     with (
         LocalBroker(tmp_path / "broker.log") as broker,

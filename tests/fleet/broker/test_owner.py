@@ -11,22 +11,22 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
-from gossamer.codegen._quantization.quantize import of_bytes, quantize_network
+from gossamer.codegen.formats.write import write
+from gossamer.codegen.quantization.quantize import of_bytes, quantize_network
 from gossamer.errors import RunError
-from gossamer.fleet._broker import at_broker
-from gossamer.fleet._broker.at_broker import FleetBroker
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._broker.watch import Watcher, watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._protocol.owner import Owner
-from gossamer.fleet._protocol.sealing import unseal
-from gossamer.fleet._replay.fetch import Fetcher, write_fetched
-from gossamer.fleet._replay.recall import recall
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air
+from gossamer.fleet.broker import at_broker
+from gossamer.fleet.broker.at_broker import FleetBroker
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.broker.watch import Watcher, watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.protocol.owner import Owner
+from gossamer.fleet.protocol.sealing import unseal
+from gossamer.fleet.replay.fetch import Fetcher, write_fetched
+from gossamer.fleet.replay.recall import recall
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air
 from gossamer.record import read_events, read_run
 from gossamer.report import body
 from gossamer.spec.constants import Ask, Note, OwnerType

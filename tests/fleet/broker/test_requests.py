@@ -11,13 +11,13 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._broker import watch
-from gossamer.fleet._broker.at_broker import FleetBroker
-from gossamer.fleet._broker.status import requests_of
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.owner import Here
-from gossamer.link._mqtt_client import Delivery
+from gossamer.fleet.broker import watch
+from gossamer.fleet.broker.at_broker import FleetBroker
+from gossamer.fleet.broker.status import requests_of
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.owner import Here
 from gossamer.link.mqtt import Client
+from gossamer.link.mqtt_client import Delivery
 from gossamer.live import LiveRun
 from gossamer.record import RunReader, read_events
 from tests.fleet.sensors import KEY, write_fleet

@@ -16,10 +16,10 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer._extras.browser.site import write_site
-from gossamer._extras.browser.starters import starter_fleet
-from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._traces.synthetic.voices import _spoken
+from gossamer.extras.browser.site import write_site
+from gossamer.extras.browser.starters import starter_fleet
+from gossamer.fleet.config.fleet import Fleet
+from gossamer.fleet.traces.synthetic.voices import _spoken
 
 needs_zig = pytest.mark.skipif(not importlib.util.find_spec("ziglang"), reason="pip install -e '.[cc]'")
 needs_node = pytest.mark.skipif(not shutil.which("node"), reason="Node.js is not installed")

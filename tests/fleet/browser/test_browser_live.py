@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from gossamer._extras.browser import module, server
-from gossamer.cli import _live, main
+from gossamer.cli import live, main
+from gossamer.extras.browser import module, server
 from gossamer.live import FileServer
 from tests.fleet.browser.browser import needs_zig
 from tests.messages import mentions
@@ -54,7 +54,7 @@ def test_live_serves_the_owners_fleet_at_a_fixed_port_or_warns(
 ) -> None:
     seen = []
     monkeypatch.setattr(
-        _live, "wait_for_interrupt", lambda address: seen.append((address, get(address, "0/fleet.json")))
+        live, "wait_for_interrupt", lambda address: seen.append((address, get(address, "0/fleet.json")))
     )
     command = ["fleet", "try", WORDS, "--live", "--set", "fleet.keep=50", "--set", "fleet.peers=0"]
     with socket.create_server(("127.0.0.1", 0)) as taken:

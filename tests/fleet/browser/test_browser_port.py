@@ -13,12 +13,12 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from PIL import Image
 
-from gossamer._extras.browser.module import PORT, compile_module
-from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._traces.trace import read_fleet_trace
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.extras.browser.module import PORT, compile_module
+from gossamer.fleet.config.fleet import Fleet
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.traces.trace import read_fleet_trace
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.native import FIRMWARE
 from gossamer.spec.constants import MessageType
 from gossamer.spec.wire import Header, parse_frame

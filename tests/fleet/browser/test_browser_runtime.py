@@ -10,10 +10,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer._extras.browser.site import write_site
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.given_examples import describe_commands
-from gossamer.fleet._weights.starting import image_of
+from gossamer.extras.browser.site import write_site
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.given_examples import describe_commands
+from gossamer.fleet.weights.starting import image_of
 from tests.fleet.browser.browser import needs_node, needs_zig, run_script, scenes, starter, starter_site, turns
 from tests.messages import mentions
 

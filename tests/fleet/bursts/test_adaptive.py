@@ -7,13 +7,13 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.bursts import burst_cautions
-from gossamer.fleet._image.image import build_fleet_image, fleet_words
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.bursts import burst_cautions
+from gossamer.fleet.image.image import build_fleet_image, fleet_words
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 from gossamer.spec.image import parse_image
 from tests.fleet.school import School, Table, table_of

@@ -12,9 +12,9 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.replay import replay
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, BurstEvent, Note
 from gossamer.spec.messages import Metrics
 from tests.fleet.sensors import notes_of, open_air, write_fleet

@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._replay.twin import Twin
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.replay.twin import Twin
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 from tests.fleet.school import GivenSchool, School, table_of
 from tests.fleet.sensors import notes_of, parts_of, write_fleet

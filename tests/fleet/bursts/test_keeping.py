@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from gossamer.fleet._image.burst_plan import burst_length
-from gossamer.fleet._image.bursts import air_ms
+from gossamer.fleet.image.burst_plan import burst_length
+from gossamer.fleet.image.bursts import air_ms
 from gossamer.spec.constants import Trouble
 from tests.fleet.school import GivenSchool, School, table_of
 

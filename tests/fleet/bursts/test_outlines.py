@@ -6,8 +6,8 @@ from itertools import product
 import numpy as np
 import pytest
 
-from gossamer.fleet._image.bursts import burst_cautions
-from gossamer.fleet._image.outlines import outline_of
+from gossamer.fleet.image.bursts import burst_cautions
+from gossamer.fleet.image.outlines import outline_of
 from gossamer.spec.constants import Trouble
 from tests.builds import BUILDS
 from tests.fleet.school import School, table_of

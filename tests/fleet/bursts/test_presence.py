@@ -6,15 +6,15 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.burst_plan import burst_length
-from gossamer.fleet._image.bursts import air_ms
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.burst_plan import burst_length
+from gossamer.fleet.image.bursts import air_ms
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 from tests.fleet.bursts.test_adaptive import BALANCES, PARAMETERS, REHEARSES, Plan, teach
 from tests.fleet.rehearsed import naming_weights

@@ -2,8 +2,8 @@
 
 import pytest
 
-from gossamer.fleet._image.burst_plan import air_ms_of_round, burst_length
-from gossamer.fleet._image.bursts import air_ms
+from gossamer.fleet.image.burst_plan import air_ms_of_round, burst_length
+from gossamer.fleet.image.bursts import air_ms
 from tests.fleet.school import School, table_of
 from tests.fleet.sharing import House
 

@@ -5,13 +5,13 @@ from collections import Counter
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.burst_plan import broadcasts, burst_length, speakers
-from gossamer.fleet._image.bursts import air_ms, burst_cautions
-from gossamer.fleet._image.rules import rules_sources
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.burst_plan import broadcasts, burst_length, speakers
+from gossamer.fleet.image.bursts import air_ms, burst_cautions
+from gossamer.fleet.image.rules import rules_sources
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Trouble
 from gossamer.spec.wire import Header
 from tests.fleet.bursts.test_bursts import MINUTE_MS, assert_all_know, teach

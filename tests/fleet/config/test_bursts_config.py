@@ -7,13 +7,13 @@ import pytest
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import BLOCK_BYTES_WITH_WIFI
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.changes import compare
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image import memory
-from gossamer.fleet._image.bursts import burst_cautions
-from gossamer.fleet._image.image import build_fleet_image, fleet_words
-from gossamer.fleet._image.memory import board_sizes
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.changes import compare
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image import memory
+from gossamer.fleet.image.bursts import burst_cautions
+from gossamer.fleet.image.image import build_fleet_image, fleet_words
+from gossamer.fleet.image.memory import board_sizes
 from gossamer.spec.image import parse_image
 from tests.fleet.sharing import LEARNERS
 from tests.messages import mentions

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, build_node_image, image_crc
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, build_node_image, image_crc
 from gossamer.spec.image import parse_image
 from tests.fleet.sensors import FLEET, write_fleet
 

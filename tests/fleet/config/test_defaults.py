@@ -9,13 +9,13 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._as_data.tables import load_sampled_fleet, sampled_digest
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.as_data.tables import load_sampled_fleet, sampled_digest
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.folder.releases.store import Store
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.weights.starting import image_of
 from tests.compatibility.releases import run_released
 from tests.fleet.sensing import dense, eye
 from tests.messages import mentions
@@ -95,7 +95,7 @@ def test_an_experiments_digest_tells_the_defaults_apart(monkeypatch):
     """A run that began with the former defaults must not resume on other features."""
     write_traces(CAMERA)
     now = sampled_digest(write(CAMERA), False)
-    monkeypatch.setattr("gossamer.fleet._config.fleet.add_camera_defaults", lambda tables, is_stored: {})
+    monkeypatch.setattr("gossamer.fleet.config.fleet.add_camera_defaults", lambda tables, is_stored: {})
     assert sampled_digest(Path("fleet.toml"), False) != now
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._traces.trace import NOBODY, read_trace
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.traces.trace import NOBODY, read_trace
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 
@@ -155,7 +155,7 @@ def test_build_keeps_the_key_for_boards_that_come_later(tmp_path: Path, capfd: p
 
 @pytest.mark.parametrize("flash_mb", [4, 8])
 def test_partitions_do_not_overlap_and_identity_lies_where_all_boards_have_it(flash_mb: int) -> None:
-    from gossamer.fleet._firmware.build import places_of, table_of
+    from gossamer.fleet.firmware.build import places_of, table_of
 
     places = places_of(table_of(flash_mb))
     ends = sorted((offset, offset + size) for offset, size in places.values())

@@ -9,7 +9,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from tests.fleet.sensors import notes_of, write_fleet

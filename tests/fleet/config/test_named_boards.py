@@ -10,13 +10,13 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._config.named_boards import named_boards
-from gossamer.fleet._esp_idf.board_files import board_files, board_variables, pins_folder
-from gossamer.fleet._esp_idf.board_notes import check_application
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._new.boards import write_boards
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.config.named_boards import named_boards
+from gossamer.fleet.esp_idf.board_files import board_files, board_variables, pins_folder
+from gossamer.fleet.esp_idf.board_notes import check_application
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.new.boards import write_boards
 from gossamer.native import FIRMWARE, find_compiler
 from tests.messages import mentions
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._traces.trace import NOBODY, find_traces, read_trace
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.traces.trace import NOBODY, find_traces, read_trace
 from tests.fleet.sensors import DOOR, read_folder, write_files
 
 COUNT = 40

@@ -6,18 +6,18 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image, fleet_words
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._image.regression import answers_to, fitted_to
-from gossamer.fleet._image.row_tables import row_scaling
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._scoring.error_table import is_clearly_worse
-from gossamer.fleet._scoring.errors import Estimates, error_warnings, reference_errors
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._traces.targets import check_lessons, covering, for_outlines, full_rows, target_moments
-from gossamer.fleet._trial.judging import fleet_figures, judge_fleet
-from gossamer.runs._judging.thresholds import Thresholds
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image, fleet_words
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.image.regression import answers_to, fitted_to
+from gossamer.fleet.image.row_tables import row_scaling
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.scoring.error_table import is_clearly_worse
+from gossamer.fleet.scoring.errors import Estimates, error_warnings, reference_errors
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.traces.targets import check_lessons, covering, for_outlines, full_rows, target_moments
+from gossamer.fleet.trial.judging import fleet_figures, judge_fleet
+from gossamer.runs.judging.thresholds import Thresholds
 from tests.messages import mentions
 
 HEAD = 'name = "n"\n[fleet]\n'

@@ -10,9 +10,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from tests.fleet.sensors import notes_of, write_fleet

@@ -12,19 +12,19 @@ import tflite
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError
-from gossamer.fleet._config.speech_entry import with_speech_entry
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._traces.trace import read_fleet_trace
-from gossamer.fleet._twin.boards import Air, Board, build_board
+from gossamer.fleet.config.speech_entry import with_speech_entry
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, scaling_of
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.traces.trace import read_fleet_trace
+from gossamer.fleet.twin.boards import Air, Board, build_board
 from gossamer.models import zoo
-from gossamer.spec._fronts import SpeechEntry
-from gossamer.spec._fronts._sound import log_mel
-from gossamer.spec._spotting import UNKNOWN
 from gossamer.spec.constants import Block, Lesson, Trouble
+from gossamer.spec.fronts import SpeechEntry
+from gossamer.spec.fronts.sound import log_mel
 from gossamer.spec.image import build_image, pack_block, parse_image
+from gossamer.spec.spotting import UNKNOWN
 from tests.fleet.front_ends.test_sensing import SOUND, assert_streams_agree
 from tests.fleet.image.test_front_models import MEL, WORDS, image_of, tried, write_sounds
 from tests.fleet.runtime.test_lessons import REFUSED

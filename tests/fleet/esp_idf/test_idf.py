@@ -15,22 +15,22 @@ from typing import Any
 
 import pytest
 
-from gossamer._util.broker import Address
-from gossamer.cli import _fleet_owner, main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.board_files import pins_folder
-from gossamer.fleet._firmware.build import places_of, table_of
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.owner import Owner
-from gossamer.fleet._replay.replay import replay
+from gossamer.cli import fleet_owner, main
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.board_files import pins_folder
+from gossamer.fleet.firmware.build import places_of, table_of
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.owner import Owner
+from gossamer.fleet.replay.replay import replay
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
 from gossamer.record import read_run
 from gossamer.spec.constants import HEADER_BYTES, BurstEvent, MessageType, Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Header
+from gossamer.util.broker import Address
 from tests.fleet.releasing import needs_mbedtls
 from tests.fleet.sensors import write_fleet
 from tests.hil.idf.nodes import Board
@@ -278,7 +278,7 @@ def watch(meet: list[str], out: Path, home: Home, monkeypatch: pytest.MonkeyPatc
         if has_round(0) and has_round(1):
             home.boards[0].cut()
 
-    monkeypatch.setattr(_fleet_owner, "_say", hear)
+    monkeypatch.setattr(fleet_owner, "_say", hear)
     assert main(["fleet", "watch", *meet, "--record", str(out), "--seconds", "180"]) == 0
     assert "board 0 has left" in read_run(out).report().read_text("utf-8")
     assert [(board.rounds > 0, board.difference) for board in replay(FleetFolder.read(out))] == [(True, None)] * 2

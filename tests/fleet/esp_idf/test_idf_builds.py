@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._starters import STARTS
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._hardware.hooked import build_hooked, hooked_variants
-from gossamer.fleet._hardware.program import Variant, check_ram
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.hardware.hooked import build_hooked, hooked_variants
+from gossamer.fleet.hardware.program import Variant, check_ram
 from gossamer.hil import Port
-from gossamer.hil._idf.contents import Board
-from gossamer.hil._idf.idf import OLDEST, Idf, installed
-from gossamer.hil._idf.node_program import Connection, variant_for
+from gossamer.hil.idf.contents import Board
+from gossamer.hil.idf.idf import OLDEST, Idf, installed
+from gossamer.hil.idf.node_program import Connection, variant_for
+from gossamer.starters import STARTS
 from tests.fleet.device_bench import check_codec
 from tests.link_fakes import small_job
 

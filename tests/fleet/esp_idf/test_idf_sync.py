@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._firmware.build import table_of
+from gossamer.fleet.firmware.build import table_of
 from tests.arduino.fleets import PLANTS
 from tests.hil.idf.nodes import Board
 from tests.hil.idf.project import RADIO, SERIAL, build

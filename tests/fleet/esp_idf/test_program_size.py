@@ -15,18 +15,18 @@ from pathlib import Path
 import pytest
 
 from gossamer import toolchain
-from gossamer._starters import STARTS, begin
 from gossamer.cli import main
 from gossamer.experiment import FREE_FLASH_BYTES
-from gossamer.experiment._room import backbone_room_bytes
-from gossamer.fleet._config.board import CODECS, BoardKind, Sense
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.named_boards import missing_part, named_boards
-from gossamer.fleet._esp_idf.linking import learner_definitions
-from gossamer.fleet._esp_idf.sdkconfig import read_settings
-from gossamer.fleet._image.memory import check_backbone
+from gossamer.experiment.free_memory import backbone_room_bytes
+from gossamer.fleet.config.board import CODECS, BoardKind, Sense
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.named_boards import missing_part, named_boards
+from gossamer.fleet.esp_idf.linking import learner_definitions
+from gossamer.fleet.esp_idf.sdkconfig import read_settings
+from gossamer.fleet.image.memory import check_backbone
 from gossamer.native import FIRMWARE
 from gossamer.spec.constants import Learner
+from gossamer.starters import STARTS, begin
 from tests.esphome.test_chip import xtensa_compiler
 from tests.fleet.esp_idf.portable_code import compile_sources, configure_components, linked_bytes, portable
 from tests.hil.idf.test_project import needs_cmake

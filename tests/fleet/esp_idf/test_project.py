@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._firmware.build import table_of
+from gossamer.fleet.firmware.build import table_of
 from tests.archives import unpack
 from tests.fleet.esp_idf.portable_code import configure_components
 from tests.hil.idf.project import FLEET, NODE, PROJECT, fleet_sources

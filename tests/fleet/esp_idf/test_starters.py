@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._esp_idf.board_files import pins_folder
+from gossamer.fleet.esp_idf.board_files import pins_folder
 from gossamer.native import FIRMWARE, executable
 from gossamer.record import read_run
 from tests.fleet.trial.test_commands import needs_emulator

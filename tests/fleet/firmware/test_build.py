@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._starters import begin
-from gossamer._system import system
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image import memory as _fit
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image import memory as _fit
 from gossamer.native import BuildError
+from gossamer.starters import begin
+from gossamer.system import system
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 

@@ -10,8 +10,8 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.experiment import dump
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import fleet_words
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import fleet_words
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 from tests.compatibility.releases import run_released

@@ -8,13 +8,13 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._firmware.receivers import check_receivers
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.wear import round_messages
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.firmware.receivers import check_receivers
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.wear import round_messages
+from gossamer.fleet.replay.replay import replay
 from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[3] / "examples"

@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from gossamer.fleet._firmware.application import stacks
-from gossamer.fleet._firmware.application.compiled import read_compiled
-from gossamer.fleet._firmware.application.sketches import read_sketch, sketches_in
-from gossamer.fleet._twin.boards import app_flags, app_sources
+from gossamer.fleet.firmware.application import stacks
+from gossamer.fleet.firmware.application.compiled import read_compiled
+from gossamer.fleet.firmware.application.sketches import read_sketch, sketches_in
+from gossamer.fleet.twin.boards import app_flags, app_sources
 from gossamer.native import FIRMWARE
 from tests.messages import mentions
 
@@ -82,7 +82,7 @@ void loop() { Serial.report(); unsigned long times[1000]; { report(); } }
 
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossamer.fleet._firmware.application.compiled.make_cache_folder", lambda error: tmp_path)
+    monkeypatch.setattr("gossamer.fleet.firmware.application.compiled.make_cache_folder", lambda error: tmp_path)
 
 
 def compiled(folder, **files):

@@ -4,17 +4,17 @@ import re
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.application.checks import Application
-from gossamer.fleet._firmware.application.pins import PinWatch
-from gossamer.fleet._firmware.application.program import Entry, Program, Variable
-from gossamer.fleet._firmware.application.sketches import sketches_in
-from gossamer.fleet._firmware.application.static_data import data_obstacles
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._protocol.board_events import Event
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.application.checks import Application
+from gossamer.fleet.firmware.application.pins import PinWatch
+from gossamer.fleet.firmware.application.program import Entry, Program, Variable
+from gossamer.fleet.firmware.application.sketches import sketches_in
+from gossamer.fleet.firmware.application.static_data import data_obstacles
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.protocol.board_events import Event
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP
+from gossamer.fleet.weights.starting import image_of
 from tests.messages import mentions
 
 FLEET = """
@@ -61,7 +61,7 @@ SIZES |= {"table": 6, "names": 24, "kept": 800}
 
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossamer.fleet._firmware.application.compiled.make_cache_folder", lambda error: tmp_path)
+    monkeypatch.setattr("gossamer.fleet.firmware.application.compiled.make_cache_folder", lambda error: tmp_path)
 
 
 def read(folder, files, more=""):
@@ -148,7 +148,7 @@ def test_data_is_held_to_what_the_fleet_leaves(tmp_path, monkeypatch):
     table = Variable("table", "a.c", 500_000, is_constant=True)
     assert found(table) == [("flash", 500_000, 450_000)]
     assert found(table._replace(size_bytes=450_000)) == found(table, is_sketch=True) == []
-    monkeypatch.setattr("gossamer.fleet._firmware.application.static_data.check_backbone", lambda _: (100, 450_000))
+    monkeypatch.setattr("gossamer.fleet.firmware.application.static_data.check_backbone", lambda _: (100, 450_000))
     assert found(full, table) == [("ram", free, free - 100), ("flash", 500_000, 0)]
 
 

@@ -19,14 +19,14 @@ from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._broker.courier import Courier, Status
-from gossamer.fleet._broker.rollout import Converse, Plan, Rollout
-from gossamer.fleet._folder.changes import Cost
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.releases.review import losses_if_sent, lost_learning, review
-from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._image.image import image_crc
-from gossamer.fleet._image.profiles import Finding
+from gossamer.fleet.broker.courier import Courier, Status
+from gossamer.fleet.broker.rollout import Converse, Plan, Rollout
+from gossamer.fleet.folder.changes import Cost
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.folder.releases.review import losses_if_sent, lost_learning, review
+from gossamer.fleet.folder.releases.store import Store
+from gossamer.fleet.image.image import image_crc
+from gossamer.fleet.image.profiles import Finding
 from gossamer.spec.constants import Verdict
 from tests.archives import unpack
 from tests.fleet.image.test_front_models import write_pictures
@@ -182,7 +182,7 @@ def test_a_review_does_not_depend_on_the_wording_of_costs(
 ) -> None:
     rebuild(out, override)
     monkeypatch.setattr(
-        "gossamer.fleet._folder.changes.Cost", lambda harm, sentence, lost=None: Cost(harm, "reworded", lost)
+        "gossamer.fleet.folder.changes.Cost", lambda harm, sentence, lost=None: Cost(harm, "reworded", lost)
     )
     store = Store(out)
     releases = store.releases[2], store.releases[3]

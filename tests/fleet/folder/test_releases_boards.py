@@ -16,17 +16,17 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._broker.courier import Courier
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import restore_release
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
-from gossamer.fleet._image import backbone as _backbone
-from gossamer.fleet._image.backbone import export_backbone
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.broker.courier import Courier
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import restore_release
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.folder.releases.signing import OwnerKey, Parcel
+from gossamer.fleet.image import backbone as _backbone
+from gossamer.fleet.image.backbone import export_backbone
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.replay import replay
 from gossamer.spec.constants import Learner, Note, Verdict
 from gossamer.spec.image import build_image, parse_image
 from gossamer.spec.messages import Metrics

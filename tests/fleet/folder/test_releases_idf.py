@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._firmware.build import places_of, table_of
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.firmware.build import places_of, table_of
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.replay.replay import replay
 from gossamer.link.broker import LocalBroker
 from tests.fleet.flashing import Chip, plugged, table_bytes
 from tests.fleet.releasing import needs_mbedtls

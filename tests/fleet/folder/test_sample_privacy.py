@@ -9,13 +9,13 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._image.samples_file import dump_samples
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.folder.releases.store import Store
+from gossamer.fleet.image.samples_file import dump_samples
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.weights.starting import image_of
 from tests.fleet.rehearsed import NO_SAMPLES, write_project
 from tests.fleet.school import GIVEN, GivenSchool, table_of
 from tests.fleet.sharing import House
@@ -111,6 +111,6 @@ def test_a_library_warns_of_the_size_of_many_samples(tmp_path, monkeypatch, caps
     assert "Huge APP" not in build(capsys, *options, f"--set={NO_SAMPLES}") and not ignored_in("library")
     said = build(capsys, *options)
     assert mentions(said, "gs_sketch_fleet.c now holds") and "Huge APP" not in said
-    monkeypatch.setattr("gossamer.fleet._firmware.arduino.library._SPARE_SAMPLES_BYTES", 7503)
+    monkeypatch.setattr("gossamer.fleet.firmware.arduino.library._SPARE_SAMPLES_BYTES", 7503)
     said = build(capsys, *options)
     assert mentions(said, "7,504 are samples", "Huge APP", "model.samples") and "git rm" not in said

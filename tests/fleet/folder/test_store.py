@@ -12,7 +12,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._folder.releases.store import Store
+from gossamer.fleet.folder.releases.store import Store
 from tests.fleet.releasing import build
 from tests.fleet.sensors import write_fleet
 

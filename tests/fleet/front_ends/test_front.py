@@ -9,12 +9,12 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.native import FIRMWARE, core_sources, shared_library
-from gossamer.spec._fronts import front_class
 from gossamer.spec.constants import CORE_ERRORS, FLEET_WORDS, Front
 from gossamer.spec.front import Tables, features, to_bytes
+from gossamer.spec.fronts import front_class
 from tests.fleet.fronts import assert_forms_agree, read_in_c
 from tests.fleet.sensors import write_fleet
 from tests.node.probe import reseal

@@ -11,11 +11,11 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image, fleet_words
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image, fleet_words
 from gossamer.native import FIRMWARE, shared_library
-from gossamer.spec._holding import hold_alarms, hold_states
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.spec.holding import hold_alarms, hold_states
+from gossamer.spec.spotting import UNKNOWN
 from tests.fleet.sensors import write_files
 from tests.messages import mentions
 

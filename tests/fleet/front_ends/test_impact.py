@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._starters import begin
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
+from gossamer.fleet.config.fleet import Fleet, load_fleet
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features
+from gossamer.starters import begin
 from tests.fleet.front_ends.test_front import windows
 from tests.fleet.fronts import assert_forms_agree
 from tests.outside import outside

@@ -9,11 +9,11 @@ import pytest
 from numpy.typing import NDArray
 from scipy.signal import lfilter
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.given_examples import given_rows
-from gossamer.fleet._image.recordings import measure_scaling
-from gossamer.spec._lessons import lesson_window
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.given_examples import given_rows
+from gossamer.fleet.image.recordings import measure_scaling
 from gossamer.spec.constants import Lesson
+from gossamer.spec.lessons import lesson_window
 from tests.fleet.image.test_built_in_speech import commands
 from tests.fleet.image.test_typed import FLEET
 from tests.fleet.sensing import RATE_HZ, STEP, Probe, beep, fleet_of

@@ -16,16 +16,16 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 from PIL import Image
 
-from gossamer._extras.backbones.samples import generated_pictures
-from gossamer._extras.esphome import export_bundle
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes, check_fit
-from gossamer.spec._fronts._light import darken, is_dark, level
+from gossamer.extras.backbones.samples import generated_pictures
+from gossamer.extras.esphome import export_bundle
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes, check_fit
 from gossamer.spec.constants import IMAGE_HEADER_BYTES, Lesson, Trouble
 from gossamer.spec.front import to_bytes
+from gossamer.spec.fronts.light import darken, is_dark, level
 from tests.fleet.image.test_front_models import tried
 from tests.fleet.sensing import U8, Probe, dense, eye, fleet_of, scaling_for, with_oracle, write_file
 from tests.fleet.trial.test_commands import has_emulator

@@ -12,22 +12,22 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._scoring.machines.notices import judge_notices, teach_run
-from gossamer.fleet._traces.reading import Wanted, read_recording
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.spec._holding import hold_states
-from gossamer.spec._learners.examples import nearest_guess
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.scoring.machines.notices import judge_notices, teach_run
+from gossamer.fleet.traces.reading import Wanted, read_recording
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
 from gossamer.spec.front import to_bytes
+from gossamer.spec.holding import hold_states
+from gossamer.spec.learners.examples import nearest_guess
+from gossamer.spec.spotting import UNKNOWN
+from gossamer.starters import begin
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.trial.test_commands import needs_emulator
 from tests.messages import mentions

@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 from numpy.lib.stride_tricks import sliding_window_view
 
-from gossamer.fleet._config.fleet import Fleet
-from gossamer.fleet._image.front import front_features, stream_features
-from gossamer.spec._fronts._sound import Sound, log_mel
-from gossamer.spec._fronts.model import Model
+from gossamer.fleet.config.fleet import Fleet
+from gossamer.fleet.image.front import front_features, stream_features
 from gossamer.spec.constants import Trouble
+from gossamer.spec.fronts.model import Model
+from gossamer.spec.fronts.sound import Sound, log_mel
 from tests.fleet.front_ends.test_front import windows
 from tests.fleet.sensing import (
     I16,

@@ -16,19 +16,19 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._scoring.machines.clipping import clipping_notes
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.spec._watching import Watch
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.scoring.machines.clipping import clipping_notes
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 from gossamer.spec.front import to_bytes
+from gossamer.spec.watching import Watch
 from tests.fleet.fronts import assert_forms_agree
 from tests.fleet.sensors import APP, KEY, notes_of, write_files
 from tests.hil.idf.nodes import Board

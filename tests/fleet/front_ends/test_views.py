@@ -14,15 +14,15 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.pictures import read_picture, read_picture_trace
-from gossamer.fleet._traces.playing import read_played
-from gossamer.spec._fronts._signature import judge, signatures
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.traces.entries import Entry
+from gossamer.fleet.traces.pictures import read_picture, read_picture_trace
+from gossamer.fleet.traces.playing import read_played
 from gossamer.spec.constants import IMAGE_HEADER_BYTES, Trouble
 from gossamer.spec.front import to_bytes
+from gossamer.spec.fronts.signature import judge, signatures
 from tests.fleet.front_ends.test_low_light import OK, UNKNOWN, at_dusk, garage, plain, taken, write_pictures
 from tests.fleet.sensing import Probe, dense, eye, fleet_of, scaling_for, with_oracle
 from tests.fleet.words_starter import share_weights

@@ -11,13 +11,13 @@ from xml.etree import ElementTree
 import pytest
 
 import gossamer as gs
-from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._hardware.emulated import console, emulator
-from gossamer.fleet._twin.boards import build_board
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.hil._idf import idf
+from gossamer.fleet.hardware.emulated import console, emulator
+from gossamer.fleet.twin.boards import build_board
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP
+from gossamer.hil.idf import idf
+from gossamer.pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions

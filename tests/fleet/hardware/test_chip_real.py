@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._api._try import try_request
+from gossamer.api.fleet_trial import try_request
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._hardware.emulated.project import find_chip_tools
-from gossamer.fleet._trial.trial import open_try
+from gossamer.fleet.hardware.emulated.project import find_chip_tools
+from gossamer.fleet.trial.trial import open_try
 from tests.fleet import rtos_app
 from tests.messages import mentions
 

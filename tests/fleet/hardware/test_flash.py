@@ -13,13 +13,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer._util.broker import CA_FILE_VARIABLE
 from gossamer.cli import main
-from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
-from gossamer.fleet._hardware import console
+from gossamer.fleet.folder.releases.signing import OwnerKey, Parcel
+from gossamer.fleet.hardware import console
 from gossamer.hil import usb
-from gossamer.hil._idf import idf
-from gossamer.hil._idf.contents import parse_table
+from gossamer.hil.idf import idf
+from gossamer.hil.idf.contents import parse_table
+from gossamer.util.broker import CA_FILE_VARIABLE
 from tests.fleet.firmware.test_build import git_would_add
 from tests.fleet.flashing import (
     APP,

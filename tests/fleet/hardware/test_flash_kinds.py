@@ -8,17 +8,17 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._broker.rollout import Plan, Rollout
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.named_boards import named_boards
-from gossamer.fleet._firmware.build import build_folder, planned_release
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._folder.register import Flashed, Register
-from gossamer.fleet._folder.releases.wiring import check_wiring
-from gossamer.fleet._hardware.kinds import Kinds
-from gossamer.fleet._hardware.program import Variant
-from gossamer.hil._idf.contents import Board
-from gossamer.hil._idf.idf import find_idf
+from gossamer.fleet.broker.rollout import Plan, Rollout
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.named_boards import named_boards
+from gossamer.fleet.firmware.build import build_folder, planned_release
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.folder.register import Flashed, Register
+from gossamer.fleet.folder.releases.wiring import check_wiring
+from gossamer.fleet.hardware.kinds import Kinds
+from gossamer.fleet.hardware.program import Variant
+from gossamer.hil.idf.contents import Board
+from gossamer.hil.idf.idf import find_idf
 from tests.fleet.flashing import APP, PSRAM_CAP, Chip, plugged
 from tests.fleet.hardware.test_flash import OUT, Capture, _project, chip, flash  # noqa: F401
 from tests.messages import mentions

@@ -18,12 +18,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.cli import _fleet_owner, main
+from gossamer.cli import fleet_owner, main
 from gossamer.errors import RunError
-from gossamer.fleet._hardware import command
+from gossamer.fleet.hardware import command
 from gossamer.hil import Port
-from gossamer.hil._idf import contents
-from gossamer.hil._idf.sectors import Sectors
+from gossamer.hil.idf import contents
+from gossamer.hil.idf.sectors import Sectors
 from gossamer.toolchain import pack_identity
 from tests.fleet.firmware.test_build import git_would_add
 from tests.fleet.flashing import BARE_NODE, CHECKPOINTS, IDENTITY, IMAGE, NVS, SAMPLES, install_idf, table_bytes
@@ -413,7 +413,7 @@ def test_broker_commands_use_the_name_that_the_boards_have(board: Board, monkeyp
         said = [board.run(verb, str(folder), NETWORK[1], code=2) for verb in ("watch", "fetch", "update", "announce")]
         return all(f"<{name}>" in text for text in said)
 
-    monkeypatch.setattr(_fleet_owner, "FleetBroker", connect)
+    monkeypatch.setattr(fleet_owner, "FleetBroker", connect)
     settings = *NETWORK, "--set=fleet.home=show"
     board.run("flash", WASHER, *settings)
     Path(WASHER).write_text(Path(WASHER).read_text().replace('"shaker"', '"laundry"'))

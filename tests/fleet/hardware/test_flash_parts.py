@@ -19,25 +19,25 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer._util.keys import fingerprint_of
 from gossamer.errors import RunError
 from gossamer.experiment import Profile
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.register import Register
-from gossamer.fleet._hardware import console, report
-from gossamer.fleet._hardware.monitor import Keyboard
-from gossamer.fleet._hardware.plan import Marks, Placement, place_boards
-from gossamer.fleet._hardware.program import Variant
-from gossamer.fleet._hardware.writing import check_layout
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.register import Register
+from gossamer.fleet.hardware import console, report
+from gossamer.fleet.hardware.monitor import Keyboard
+from gossamer.fleet.hardware.plan import Marks, Placement, place_boards
+from gossamer.fleet.hardware.program import Variant
+from gossamer.fleet.hardware.writing import check_layout
 from gossamer.hil import Port
-from gossamer.hil._idf import idf
-from gossamer.hil._idf.contents import Board
-from gossamer.hil._idf.network import Network, changed_network
-from gossamer.hil._idf.partition_tables import TABLES
-from gossamer.hil._idf.sectors import Sectors
+from gossamer.hil.idf import idf
+from gossamer.hil.idf.contents import Board
+from gossamer.hil.idf.network import Network, changed_network
+from gossamer.hil.idf.partition_tables import TABLES
+from gossamer.hil.idf.sectors import Sectors
 from gossamer.hil.usb import UsbBench
 from gossamer.link.lines import Stream
-from gossamer.runs._dialog import TerminalDialog
+from gossamer.runs.dialog import TerminalDialog
+from gossamer.util.keys import fingerprint_of
 from tests.fleet.flashing import PROGRAM, install_idf
 from tests.fleet.sensors import DOOR, write_files
 from tests.messages import mentions

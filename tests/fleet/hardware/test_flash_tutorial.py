@@ -17,12 +17,12 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from gossamer._extras.browser.description import check_runnable
-from gossamer.cli import _hil, _live, main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.board_files import pins_folder
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._hardware import console
+from gossamer.cli import hil, live, main
+from gossamer.extras.browser.description import check_runnable
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.board_files import pins_folder
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.hardware import console
 from gossamer.hil import usb
 from gossamer.native import FIRMWARE
 from tests.fleet.device_bench import Scene
@@ -145,7 +145,7 @@ def test_one_command_flashes_four_boards_and_the_keyboard_teaches_them(
         assert all(f"board {number}  is running" in said for number in range(4)) and "warning" not in said
         assert [door.number for door in doors] == [0, 1, 2, 3]
 
-        monkeypatch.setattr(_hil, "typed_lines", lambda: owner(capfd).__next__)
+        monkeypatch.setattr(hil, "typed_lines", lambda: owner(capfd).__next__)
         assert main(printed("board monitor")) == 130
         until(lambda: all(door.has_samples() for door in doors), 30)
 
@@ -156,7 +156,7 @@ def test_words_go_from_the_browser_to_two_boards_and_a_lamp_keeps_their_lessons(
     monkeypatch.setattr(console, "_AFTER_S", 0.05)
     assert main(commands(WORDS, "new")[0]) == 0
     try_live = Mock()  # test_browser_live.py builds and serves the page.
-    monkeypatch.setattr(_live, "try_live", try_live)
+    monkeypatch.setattr(live, "try_live", try_live)
     assert main(commands(WORDS, "fleet try")[0]) == 0
     fleet_file = try_live.call_args.args[0]
     check_runnable(load_fleet(fleet_file))

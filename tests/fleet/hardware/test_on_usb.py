@@ -10,13 +10,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
-from gossamer._testing import clock
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._hardware.usb import air, link
-from gossamer.fleet._traces.synthetic.voices import synthetic_traces
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.hardware.usb import air, link
+from gossamer.fleet.traces.synthetic.voices import synthetic_traces
+from gossamer.pytest_plugin import _gossamer_bench, gossamer_fleet  # noqa: F401
+from gossamer.testing import clock
 from gossamer.toolchain import pack_identity
 from tests.fleet.flashing import BARE_NODE, IDENTITY, SAMPLES
 from tests.fleet.hardware.usb_boards import BY_BROWNOUT, build_with_hooks, usb_boards
@@ -98,7 +98,7 @@ def run_pytest(folder, chips, *arguments):
         patch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
         patch.delenv("PYTEST_ADDOPTS", raising=False)
         patch.chdir(folder)
-        own = ["-p", "gossamer._pytest_plugin", "-p", "no:faulthandler", "--capture=sys", "--import-mode=importlib"]
+        own = ["-p", "gossamer.pytest_plugin", "-p", "no:faulthandler", "--capture=sys", "--import-mode=importlib"]
         return pytest.main([*own, "-Wignore::pytest.PytestAssertRewriteWarning", *options, *arguments])
 
 

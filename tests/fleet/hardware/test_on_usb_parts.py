@@ -13,12 +13,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._hardware.usb.packets import Splitter, pack
-from gossamer.fleet._hardware.usb.steps import steps_of
-from gossamer.fleet._traces.board import trace_of
-from gossamer.fleet._traces.rows import blank_rows
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.hardware.usb.packets import Splitter, pack
+from gossamer.fleet.hardware.usb.steps import steps_of
+from gossamer.fleet.traces.board import trace_of
+from gossamer.fleet.traces.rows import blank_rows
 from tests.fleet.sensors import write_files
 from tests.hil.idf.project import FLEET, PROJECT
 from tests.hil.idf.test_project import needs_cmake, registered

@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.board_files import pins_folder
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._image.front import front_sources
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.board_files import pins_folder
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.image.front import front_sources
 from gossamer.hil import Port, flash
 from gossamer.native import FIRMWARE
 from tests.fleet.flashing import PSRAM_CAP, Chip, install_idf, plugged

@@ -5,8 +5,8 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 

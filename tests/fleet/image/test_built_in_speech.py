@@ -16,12 +16,12 @@ import pytest
 import soundfile
 from numpy.typing import NDArray
 
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.starters import begin
 from tests.fleet.front_ends.test_sensing import SOUND, assert_streams_agree
 from tests.fleet.image.test_front_models import image_of
 from tests.fleet.sensing import RATE_HZ, STEP

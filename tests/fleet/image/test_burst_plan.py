@@ -11,12 +11,12 @@ import gossamer as gs
 from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.burst_plan import burst_length, effort
-from gossamer.fleet._image.bursts import burst_cautions
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.burst_plan import burst_length, effort
+from gossamer.fleet.image.bursts import burst_cautions
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.replay import replay
 from gossamer.report import read_bursts
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
@@ -122,7 +122,7 @@ def rounds_of(folder, board):
 )
 def test_each_round_of_the_experiment_is_that_of_the_boards(rows, options, monkeypatch):
     if len(rows) > 3:  # The ids order the turns.
-        monkeypatch.setattr("gossamer.fleet._trial.setup.derived_ids", lambda count: tuple(range(count)))
+        monkeypatch.setattr("gossamer.fleet.trial.setup.derived_ids", lambda count: tuple(range(count)))
     write_project(rows, options)
     experiment = load_experiment("sim.toml", ["experiment.nodes=" + str(max(2, len(rows)))])
     plans, burst = models.prepare(experiment).round_plans, experiment.burst

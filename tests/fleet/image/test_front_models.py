@@ -14,18 +14,18 @@ import pytest
 from PIL import Image
 
 from gossamer.cli import main
-from gossamer.codegen._formats.write import write
+from gossamer.codegen.formats.write import write
 from gossamer.codegen.ir import DType, FusedOptions, Options, Padding, PoolOptions
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, has_same_front
-from gossamer.fleet._image.memory import Fit, board_sizes, check_fit
-from gossamer.fleet._traces.trace import read_fleet_trace
-from gossamer.fleet._trial.on_emulator import EmulatedAir
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, has_same_front
+from gossamer.fleet.image.memory import Fit, board_sizes, check_fit
+from gossamer.fleet.traces.trace import read_fleet_trace
+from gossamer.fleet.trial.on_emulator import EmulatedAir
+from gossamer.fleet.twin.boards import Air, build_board
 from tests.fleet.sensing import RATE_HZ, beep, dense, ear, eye, fleet_of, hiss, write_file
 from tests.fleet.sensors import APP, KEY
 from tests.fleet.trial.test_commands import has_emulator, needs_emulator

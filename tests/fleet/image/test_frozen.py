@@ -9,27 +9,27 @@ from scipy.signal import correlate
 from scipy.special import softmax
 from sklearn.linear_model import LogisticRegression
 
-from gossamer._exporting.common import Listener
-from gossamer._exporting.runs import _of_board
-from gossamer._fitting.from_fleet import _Loader as SearchLoader
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._firmware.chip_memory import ChipMemory
-from gossamer.fleet._folder.folder import FleetFolder, read_fleet_key
-from gossamer.fleet._image.burst_plan import _products_of_step, burst_length
-from gossamer.fleet._image.bursts import air_ms
-from gossamer.fleet._image.frozen import freezing_hint
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._image.memory import board_sizes, check_fit
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._replay.fetch import Fetcher, write_fetched
-from gossamer.fleet._replay.recall import recall
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._trial.what_if import History
-from gossamer.fleet._twin.radio.load import Strain
-from gossamer.fleet._weights.starting import image_of
+from gossamer.exporting.common import Listener
+from gossamer.exporting.runs import _of_board
+from gossamer.fitting.from_fleet import _Loader as SearchLoader
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.firmware.chip_memory import ChipMemory
+from gossamer.fleet.folder.folder import FleetFolder, read_fleet_key
+from gossamer.fleet.image.burst_plan import _products_of_step, burst_length
+from gossamer.fleet.image.bursts import air_ms
+from gossamer.fleet.image.frozen import freezing_hint
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.image.memory import board_sizes, check_fit
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.replay.fetch import Fetcher, write_fetched
+from gossamer.fleet.replay.recall import recall
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.trial.what_if import History
+from gossamer.fleet.twin.radio.load import Strain
+from gossamer.fleet.weights.starting import image_of
 from gossamer.record import read_run
 from tests.fleet.learners.test_rehearsal import REHEARSES, TRUSTS_GIVEN, library
 from tests.fleet.releasing import Site, build, needs_mbedtls

@@ -5,8 +5,8 @@ import struct
 import numpy as np
 import pytest
 
-from gossamer.spec import _wordings
-from gossamer.spec._given import GivenRows
+from gossamer.spec import wordings as wordings_module
+from gossamer.spec.given import GivenRows
 from tests.fleet.sharing import House
 
 pytestmark = pytest.mark.long
@@ -124,12 +124,12 @@ def test_guesses_have_the_bits_of_the_specification(house):
         if label is not None:
             samples.append(teach_as(house, 0, label, sound))
         assert house.samples(1)[0] == sorted(samples)
-        prototypes = _wordings.refine(wordings, samples)
-        further = _wordings.further_wordings(wordings, samples)
+        prototypes = wordings_module.refine(wordings, samples)
+        further = wordings_module.further_wordings(wordings, samples)
         for window in map(house.make, range(8)):
             plain, guess = house.show(0, window), house.show(1, window)
-            taught = _wordings.Guess(plain.likeliest, *np.float32(plain[2:4])) if samples else None
-            assert guess[1:4] == _wordings.decide(prototypes, [window], taught, further)
+            taught = wordings_module.Guess(plain.likeliest, *np.float32(plain[2:4])) if samples else None
+            assert guess[1:4] == wordings_module.decide(prototypes, [window], taught, further)
     assert [wording.label for wording in further] == [0, 3]
 
 
@@ -147,8 +147,8 @@ def test_teaching_one_of_two_close_commands_does_not_attract_the_other(house):
     said = [blend(2, 1, 0, 2), blend(2, 0, 1, 2), blend(2, 1, 0, 0), blend(2, 0, 1, 0)]
     guesses = [house.show(0, window) for window in said]
     assert [guess.label for guess in guesses] == [0, 1, 0, 1]
-    prototypes = _wordings.refine(wordings, lessons)
-    assert [guess[1:4] for guess in guesses] == [_wordings.decide(prototypes, [window], None) for window in said]
+    prototypes = wordings_module.refine(wordings, lessons)
+    assert [guess[1:4] for guess in guesses] == [wordings_module.decide(prototypes, [window], None) for window in said]
 
 
 def test_a_typed_command_must_fit_a_quarter_of_a_span_of_windows(house):
@@ -161,5 +161,5 @@ def test_a_typed_command_must_fit_a_quarter_of_a_span_of_windows(house):
     guess = house.show(0, high)
     assert (guess.label, guess.likeliest, guess.distance) == (UNKNOWN, 0, pytest.approx(0.5 * 60 * 12**0.5 / 256))
     windows = [low[:wrong] + high[wrong:] for wrong in (3, 2, 1, 0)]
-    assert guess[1:4] == _wordings.decide(_wordings.refine(wordings, []), windows, None)
+    assert guess[1:4] == wordings_module.decide(wordings_module.refine(wordings, []), windows, None)
     assert house.show(0, high).label == 0

@@ -9,16 +9,16 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._image.row_tables import overruled_ranges
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.playing import idle_trace
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.image.row_tables import overruled_ranges
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.playing import idle_trace
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.weights.starting import image_of
 from tests.fleet.runtime.test_rows import APP, WITH_RANGES, write_fleet
 from tests.messages import mentions
 

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from gossamer.experiment import NodeLink
-from gossamer.experiment._room import BLOCK_BYTES_WITH_WIFI
-from gossamer.fleet._folder.releases.review import review
-from gossamer.fleet._folder.releases.store import Store
-from gossamer.fleet._hardware.program import check_ram
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.hil._idf.program import Program
+from gossamer.experiment.free_memory import BLOCK_BYTES_WITH_WIFI
+from gossamer.fleet.folder.releases.review import review
+from gossamer.fleet.folder.releases.store import Store
+from gossamer.fleet.hardware.program import check_ram
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.hil.idf.program import Program
 from gossamer.native import FIRMWARE
-from gossamer.runs._profiles import write_module_files
+from gossamer.runs.profiles import write_module_files
 from tests.fleet.releasing import build
 from tests.fleet.sensors import write_fleet
 from tests.link_fakes import small_job

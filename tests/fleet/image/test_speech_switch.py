@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._extras.browser.description import _storage_key
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.changes import Harm, compare
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.recordings import TraceReader
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.extras.browser.description import _storage_key
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.changes import Harm, compare
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.recordings import TraceReader
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.spec.spotting import UNKNOWN
 from tests.fleet.image.test_built_in_speech import MODEL, commands, write_trace
 from tests.fleet.sensors import APP, KEY
 from tests.messages import mentions

@@ -11,18 +11,18 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.inputs import input_files
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._firmware.chip_memory import ChipMemory
-from gossamer.fleet._folder.changes import compare
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import fleet_words
-from gossamer.fleet._image.samples_file import dump_samples, read_samples
-from gossamer.fleet._image.trained_on import TrainedOn, choose_samples, fair_shares, samples_that_fit, trained_blocks
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._replay.fetch import Learned, given_of, write_fetched
-from gossamer.fleet._weights.starting import given_in, image_of, read_given
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.inputs import input_files
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.firmware.chip_memory import ChipMemory
+from gossamer.fleet.folder.changes import compare
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import fleet_words
+from gossamer.fleet.image.samples_file import dump_samples, read_samples
+from gossamer.fleet.image.trained_on import TrainedOn, choose_samples, fair_shares, samples_that_fit, trained_blocks
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.replay.fetch import Learned, given_of, write_fetched
+from gossamer.fleet.weights.starting import given_in, image_of, read_given
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
 from tests.fleet.rehearsed import NO_SAMPLES, SAMPLES, SCALING, write_project
@@ -173,7 +173,7 @@ def test_a_full_partition_gets_fewer_samples_with_a_warning(
 ) -> None:
     """With its head, the block has 28 bytes."""
     room = len(folder_of().image) - lacking_bytes
-    monkeypatch.setattr("gossamer.fleet._weights.starting.image_room_bytes", lambda: room)
+    monkeypatch.setattr("gossamer.fleet.weights.starting.image_room_bytes", lambda: room)
     said: list[str] = []
     image = image_of(load_fleet("fleet.toml"), {}, say=said.append)
     assert len(image) <= room and TrainedOn.in_image(image, ("a", "b")).sample_count == kept

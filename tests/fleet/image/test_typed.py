@@ -8,19 +8,19 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._extras.typed.encoding import HEADER
-from gossamer._extras.typed.pronouncing import PHONEMES
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._config.speech_entry import with_speech_entry
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.given_examples import describe_commands
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, given_rows_of
-from gossamer.fleet._image.memory import board_sizes
+from gossamer.extras.typed.encoding import HEADER
+from gossamer.extras.typed.pronouncing import PHONEMES
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.config.speech_entry import with_speech_entry
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.given_examples import describe_commands
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, given_rows_of
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.starters import begin
 from tests.fleet.image.test_built_in_speech import write_trace
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.sensing import RATE_HZ

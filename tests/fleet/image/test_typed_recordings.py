@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 import soundfile
 
-from gossamer._starters import begin
 from gossamer.cli import main
+from gossamer.starters import begin
 from tests.fleet.image.test_built_in_speech import COMMANDS, commands, write_trace
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.trial.test_first_lessons import clips

@@ -8,12 +8,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._extras.typed import built_in
-from gossamer._extras.typed.commands import Commands
-from gossamer._extras.typed.vocabulary import MARGINS, vocabulary_of
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._image.image import fleet_words
+from gossamer.extras.typed import built_in
+from gossamer.extras.typed.commands import Commands
+from gossamer.extras.typed.vocabulary import MARGINS, vocabulary_of
+from gossamer.fleet.image.image import fleet_words
 from tests.fleet.image.test_built_in_speech import write_trace
 from tests.fleet.image.test_typed import image_of, messages, try_fleet, write
 from tests.fleet.sensing import RATE_HZ

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.wear import journal_years
-from gossamer.fleet._protocol.journal import file_pieces
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.wear import journal_years
+from gossamer.fleet.protocol.journal import file_pieces
 from tests.fleet.sensors import open_air, write_fleet
 
 WIDE = "model.layers=[17, 300, 2]"

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
+from gossamer.fleet.folder.folder import FleetFolder
 from tests.fleet.sharing import House
 from tests.messages import mentions
 from tests.new.signals import HEADER, gesture, lines, write

@@ -12,19 +12,19 @@ from numpy.typing import NDArray
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._broker.status import Status
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._protocol.owner import Owner
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._replay.recall import recall
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air, Event
-from gossamer.spec._learners import anomaly
+from gossamer.fleet.broker.status import Status
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.protocol.owner import Owner
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.replay.recall import recall
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air, Event
 from gossamer.spec.constants import Ask, MessageType, Note
 from gossamer.spec.front import to_bytes
+from gossamer.spec.learners import anomaly
 from tests.fleet.broker.test_owner import built_in, carry
 from tests.fleet.sensors import APP, notes_of, open_air, write_files
 from tests.fleet.trial.test_commands import needs_emulator

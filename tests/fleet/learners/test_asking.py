@@ -13,11 +13,11 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._image.memory import board_sizes
-from gossamer.fleet._twin.boards import Air, Event
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.image.memory import board_sizes
+from gossamer.fleet.twin.boards import Air, Event
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.asking import (

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gossamer.native import FAST, FIRMWARE, core_sources, shared_library
-from gossamer.spec._means import Means
+from gossamer.spec.means import Means
 
 _CDEF = """float coach_run(const uint32_t *, uint32_t *, uint8_t *, const float *, const uint8_t *, float,
                            const float *, float *, float *, float *, float *);

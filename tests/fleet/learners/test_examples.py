@@ -9,13 +9,13 @@ import pytest
 from sklearn.datasets import load_digits
 
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.changes import compare
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.spec._learners.examples import Examples, distance
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.changes import compare
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
+from gossamer.spec.learners.examples import Examples, distance
 from tests.fleet.sharing import LEARNERS
 
 FLEET = LEARNERS["examples"]

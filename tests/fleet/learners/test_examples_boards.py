@@ -10,16 +10,16 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._esp_idf.sdkconfig import read_radio_options
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._protocol.owner import Owner
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._trial.on_emulator import EmulatedAir
-from gossamer.fleet._twin.boards import Air, Event, build_board
-from gossamer.fleet._twin.radio.espnow import RadioModel
+from gossamer.fleet.esp_idf.sdkconfig import read_radio_options
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.protocol.owner import Owner
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.trial.on_emulator import EmulatedAir
+from gossamer.fleet.twin.boards import Air, Event, build_board
+from gossamer.fleet.twin.radio.espnow import RadioModel
 from gossamer.link.broker import LocalBroker
 from gossamer.record import read_run
 from gossamer.spec.constants import Note

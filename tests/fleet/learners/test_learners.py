@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.spec._learners import learner_class
 from gossamer.spec.constants import Learner
+from gossamer.spec.learners import learner_class
 
 ROOT = Path(__file__).parents[3]
 MEMBER = rf"Learner\.({'|'.join(kind.name for kind in Learner)})\b"

@@ -14,18 +14,18 @@ from numpy.typing import NDArray
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, scaling_of
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._protocol.owner import Owner
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._replay.replay import replay
-from gossamer.spec._holding import hold_alarms
-from gossamer.spec._learners import anomaly
-from gossamer.spec._learners.anomaly import ANOMALY
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, scaling_of
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.protocol.owner import Owner
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.replay.replay import replay
 from gossamer.spec.constants import Ask
 from gossamer.spec.front import to_bytes
+from gossamer.spec.holding import hold_alarms
+from gossamer.spec.learners import anomaly
+from gossamer.spec.learners.anomaly import ANOMALY
 from tests.archives import unpack
 from tests.compatibility.releases import archive_of
 from tests.fleet.broker.test_owner import built_in, carry

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.starters import begin
 from tests.messages import mentions
 
 

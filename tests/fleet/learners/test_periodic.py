@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._image.image import data_key
+from gossamer.fleet.image.image import data_key
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from tests.builds import both_builds
 from tests.fleet.runtime.test_gossip import FLOORS

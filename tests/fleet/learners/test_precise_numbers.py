@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import JOURNAL, FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, fleet_words, has_same_front
-from gossamer.fleet._image.trained_on import TrainedOn
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._traces.targets import full_rows, stored_inputs, stored_rows, stored_targets
-from gossamer.fleet._weights.recorded_lessons import stored_samples
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import JOURNAL, FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, fleet_words, has_same_front
+from gossamer.fleet.image.trained_on import TrainedOn
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.traces.targets import full_rows, stored_inputs, stored_rows, stored_targets
+from gossamer.fleet.weights.recorded_lessons import stored_samples
 from gossamer.spec.constants import Note
 from tests.archives import unpack
 from tests.fleet.learners.test_quantity_boards import FILE, X, Y, running

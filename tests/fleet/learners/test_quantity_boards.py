@@ -8,16 +8,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.outlines import outline_of
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.playing import idle_trace
-from gossamer.fleet._traces.targets import for_outlines, full_rows, ranges_of, stored_rows
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.recorded_lessons import stored_samples
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.outlines import outline_of
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.playing import idle_trace
+from gossamer.fleet.traces.targets import for_outlines, full_rows, ranges_of, stored_rows
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.weights.recorded_lessons import stored_samples
 from gossamer.spec.constants import Note
 from tests.archives import unpack
 from tests.messages import mentions

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from scipy.special import softmax
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.trained_on import TrainedOn
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.trained_on import TrainedOn
 from gossamer.native import FAST, FIRMWARE, core_sources, shared_library
 from tests.fleet.rehearsed import naming_weights
 

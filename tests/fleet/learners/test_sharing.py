@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.spec._learners.examples import distance
 from gossamer.spec.constants import SOURCES_MAX, Trouble
+from gossamer.spec.learners.examples import distance
 from tests.builds import both_builds
 from tests.fleet.sharing import House, Sample
 from tests.messages import mentions

@@ -13,15 +13,15 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.cli._fleet import print_limits, print_scores
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._broker.status import requests_of
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._scoring.events import Outcome
-from gossamer.fleet._scoring.limits import weigh_limits
-from gossamer.fleet._scoring.score import Score
-from gossamer.link._mqtt_client import Delivery
+from gossamer.cli.fleet_try import print_limits, print_scores
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.broker.status import requests_of
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.scoring.events import Outcome
+from gossamer.fleet.scoring.limits import weigh_limits
+from gossamer.fleet.scoring.score import Score
+from gossamer.link.mqtt_client import Delivery
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
 from gossamer.report import body

@@ -2,8 +2,8 @@
 
 import pytest
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import event_of
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import event_of
 
 AT_258_MS = "02010000"
 

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from gossamer.fleet._broker.status import Status
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, Board
+from gossamer.fleet.broker.status import Status
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, Board
 
 
 @pytest.mark.parametrize("place", ["class", "subclass", "instance"])

@@ -6,16 +6,16 @@ import subprocess
 
 import pytest
 
-from gossamer._network import Channel
-from gossamer._util import flash_chip as chip
 from gossamer.experiment import RadioSection
-from gossamer.fleet._protocol import journal_sizes
-from gossamer.fleet._twin.radio.espnow import Work
-from gossamer.hil._idf.partition_tables import TABLES, places_of
+from gossamer.fleet.protocol import journal_sizes
+from gossamer.fleet.twin.radio.espnow import Work
+from gossamer.hil.idf.partition_tables import TABLES, places_of
 from gossamer.native import FIRMWARE
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
+from gossamer.network import Channel
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType
 from gossamer.spec.wire import Frame, pack_frame
+from gossamer.util import flash_chip as chip
 from tests.fleet.sensors import KEY
 from tests.fleet.twin.test_espnow import modelled
 

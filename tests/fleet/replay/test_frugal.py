@@ -10,14 +10,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._image.memory import check_fit
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._replay.twin import KEY, Twin
-from gossamer.fleet._trial.what_if import History
-from gossamer.fleet._twin import boards
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.image.memory import check_fit
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.replay.twin import KEY, Twin
+from gossamer.fleet.trial.what_if import History
+from gossamer.fleet.twin import boards
 from gossamer.native import CHECKED
 from gossamer.spec.constants import MessageType, Note
 from gossamer.spec.messages import Metrics

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin import boards
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin import boards
 from gossamer.native import CHECKED
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics

@@ -9,11 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._replay.twin import KEY, Twin
-from gossamer.fleet._twin.boards import Air
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.replay.twin import KEY, Twin
+from gossamer.fleet.twin.boards import Air
 from gossamer.spec.constants import HEADER_BYTES, SEGMENT_HEADER_BYTES, Note
 from gossamer.spec.wire import pack_frame, parse_frame
 from tests.fleet.sensors import open_air, write_fleet

@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import CHAPTER
-from gossamer.fleet._protocol.numbers import derived_ids
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._trial.what_if import History
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import CHAPTER
+from gossamer.fleet.protocol.numbers import derived_ids
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.trial.what_if import History
 from gossamer.spec.constants import Note
 from tests.fleet.runtime.test_rows import APP, TABLE, write_fleet
 from tests.fleet.sensors import notes_of

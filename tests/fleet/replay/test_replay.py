@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import append_pieces, file_pieces
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._trial.what_if import History
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import append_pieces, file_pieces
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.trial.what_if import History
 from gossamer.spec.constants import METRIC_WORDS, Note
 from tests.fleet.sensors import notes_of, open_air, write_fleet
 from tests.messages import mentions

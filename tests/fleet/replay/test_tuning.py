@@ -12,16 +12,16 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer._fitting.settings import Tuned, tune_settings
-from gossamer._fitting.spreading import label_next, spread_labels
-from gossamer._util.statistics import Interval
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fitting.settings import Tuned, tune_settings
+from gossamer.fitting.spreading import label_next, spread_labels
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.models import load
 from gossamer.runs.watching import Watcher
+from gossamer.util.statistics import Interval
 from tests.fleet.sensors import APP, write_files, write_fleet
 from tests.messages import mentions
 

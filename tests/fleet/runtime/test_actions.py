@@ -12,22 +12,22 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.fleet._config.actions import ActionSection, check_actions
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.build import table_of
-from gossamer.fleet._image.actions import action_warnings, actions_block
-from gossamer.fleet._image.front import front_sources
-from gossamer.fleet._image.image import fleet_words
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.trace import NOBODY
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.actions import ActionSection, check_actions
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.build import table_of
+from gossamer.fleet.image.actions import action_warnings, actions_block
+from gossamer.fleet.image.front import front_sources
+from gossamer.fleet.image.image import fleet_words
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.trace import NOBODY
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.weights.starting import image_of
 from gossamer.link.broker import LocalBroker
 from gossamer.link.mqtt import Client
+from gossamer.starters import begin
 from tests.fleet.broker.test_home import render
 from tests.fleet.folder.test_releases_idf import write_flash
 from tests.fleet.releasing import Site, build, needs_mbedtls

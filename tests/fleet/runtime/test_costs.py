@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._trial.on_emulator import EmulatedAir
+from gossamer.fleet.trial.on_emulator import EmulatedAir
 from gossamer.spec.constants import Note
 from gossamer.spec.messages import Metrics
 from tests.fleet.sensors import notes_of, parts_of

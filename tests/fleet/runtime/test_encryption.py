@@ -11,13 +11,13 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from gossamer.errors import RunError
-from gossamer.fleet._broker import courier
-from gossamer.fleet._folder.folder import FleetFolder, read_fleet_key
-from gossamer.fleet._folder.releases import signing
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.broker import courier
+from gossamer.fleet.folder.folder import FleetFolder, read_fleet_key
+from gossamer.fleet.folder.releases import signing
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import HEADER_BYTES, TAG_BYTES, MessageType, Note, OwnerType
 from tests.fleet.releasing import Site, build, needs_mbedtls
 from tests.fleet.runtime.test_mixed_firmware import (

@@ -12,7 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._image.image import data_key
+from gossamer.fleet.image.image import data_key
 from gossamer.spec.constants import MessageType, Trouble
 from gossamer.spec.wire import pack_frame, parse_frame
 from tests.builds import both_builds

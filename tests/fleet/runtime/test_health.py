@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Event
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Event
 from gossamer.record import read_run
 from tests.fleet.health import assert_only_warns_of, warnings_of
 from tests.fleet.school import School, table_of

@@ -5,8 +5,8 @@ import random
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.replay.replay import replay
 from gossamer.spec.constants import MessageType, Note
 from gossamer.spec.messages import Metrics
 from tests.fleet.sensors import notes_of, open_air, write_fleet

@@ -9,7 +9,7 @@ import pytest
 
 from gossamer.native import FIRMWARE, executable, find_compiler
 from gossamer.native._build import fleet_sources
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 
 RUNTIME = FIRMWARE / "fleet"
 FILES = sorted(path for path in RUNTIME.rglob("*.[ch]") if path.parent.name != "include")

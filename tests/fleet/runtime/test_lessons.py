@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._protocol.lessons import describe_lesson
+from gossamer.fleet.protocol.lessons import describe_lesson
 from gossamer.spec.constants import Lesson
 from tests.fleet.sensing import RATE_HZ, Probe, beep, fleet_of, hiss
 from tests.fleet.sharing import House, Sample

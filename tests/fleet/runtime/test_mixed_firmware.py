@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._protocol.owner import Here
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.protocol.owner import Here
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.native import executable
 from gossamer.spec.constants import HEADER_BYTES, MessageType, Note, Trouble
 from gossamer.spec.messages import Metrics

@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.spec._given import CommandRules, GivenRows
-from gossamer.spec._spotting import UNKNOWN
-from gossamer.spec._verdicts import Listener, Verdict, heard_awake
+from gossamer.spec.given import CommandRules, GivenRows
+from gossamer.spec.spotting import UNKNOWN
+from gossamer.spec.verdicts import Listener, Verdict, heard_awake
 from tests.fleet.image.test_given_examples import start
 from tests.fleet.sharing import House
 
@@ -37,7 +37,7 @@ def board(tmp_path, monkeypatch):
     house = House(tmp_path)
 
     def start_with(rules, *overrides, lessons=(), wordings=WORDINGS):
-        monkeypatch.setattr("gossamer.fleet._image.blocks.command_rules", lambda fleet: rules)
+        monkeypatch.setattr("gossamer.fleet.image.blocks.command_rules", lambda fleet: rules)
         start(house, GivenRows(lessons, wordings), *overrides, boards=[0])
         return house
 

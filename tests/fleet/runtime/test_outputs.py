@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from gossamer.fleet._image.image import data_key
+from gossamer.fleet.image.image import data_key
 from gossamer.spec.constants import AEAD_TAG_BYTES, HEADER_BYTES, TAG_BYTES, MessageType, Trouble
 from tests.builds import both_builds
 from tests.fleet.sharing import ENVELOPE_BYTES, House

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image, data_key, scaling_of
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._twin.boards import Air
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image, data_key, scaling_of
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.twin.boards import Air
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import build_image, pack_block, parse_image
 from tests.fleet.sensors import KEY, notes_of, open_air, parts_of, write_fleet

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 from sklearn import datasets
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.spec.spotting import UNKNOWN
 from tests.builds import both_builds
 from tests.fleet.bursts.test_bursts import TALLY_RECORD
 from tests.fleet.sharing import House

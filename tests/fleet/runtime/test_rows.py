@@ -12,16 +12,16 @@ import pytest
 import gossamer
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.folder import JOURNAL
-from gossamer.fleet._image.image import build_fleet_image, scaling_of
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._traces.playing import idle_trace
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP, stored_samples
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.folder import JOURNAL
+from gossamer.fleet.image.image import build_fleet_image, scaling_of
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.traces.playing import idle_trace
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP, stored_samples
+from gossamer.fleet.weights.starting import image_of
 from tests.archives import unpack
 from tests.messages import mentions
 

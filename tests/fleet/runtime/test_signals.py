@@ -11,11 +11,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._trial.on_emulator import EmulatedAir
-from gossamer.fleet._twin.boards import Air, Event, build_board
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.trial.on_emulator import EmulatedAir
+from gossamer.fleet.twin.boards import Air, Event, build_board
 from gossamer.spec.constants import Block
 from gossamer.spec.image import build_image, pack_block, parse_image
+from gossamer.spec.spotting import UNKNOWN
 from tests.fleet.sensors import parts_of
 from tests.fleet.trial.test_commands import needs_emulator
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import SAMPLE
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._traces.trace import read_trace
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import SAMPLE
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.traces.trace import read_trace
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.spec.constants import Note
 from tests.archives import unpack
 from tests.fleet.browser.browser import needs_node, needs_zig

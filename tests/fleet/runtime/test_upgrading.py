@@ -9,8 +9,8 @@ from typing import NamedTuple
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import build_board
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import build_board
 from gossamer.spec.constants import Note, Trouble
 from tests.compatibility.releases import run_released
 from tests.fleet.runtime.test_mixed_firmware import BEFORE_ENCRYPTION, EXAMPLES, Mixed, build_released

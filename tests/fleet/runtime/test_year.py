@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
 from gossamer.native import CHECKED, FAST, FIRMWARE, core_sources, executable
 from gossamer.native._build import fleet_sources
 from tests.fleet.sensors import write_fleet

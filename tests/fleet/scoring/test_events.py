@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from scipy.special import gammaincinv
 
-from gossamer.fleet._scoring.events import (
+from gossamer.fleet.scoring.events import (
     LIMITS,
     Outcome,
     count_named,
@@ -18,10 +18,10 @@ from gossamer.fleet._scoring.events import (
     rate_bound,
     suggest_limit,
 )
-from gossamer.fleet._scoring.guesses import Guesses, Truths
-from gossamer.fleet._scoring.machines.anomalies import Faults, Watched, judge_faults, list_wrong_alarms
+from gossamer.fleet.scoring.guesses import Guesses, Truths
+from gossamer.fleet.scoring.machines.anomalies import Faults, Watched, judge_faults, list_wrong_alarms
 from gossamer.native import FIRMWARE, shared_library
-from gossamer.spec._spotting import UNKNOWN, spot_events
+from gossamer.spec.spotting import UNKNOWN, spot_events
 
 SPAN_MS, STEP_MS = 1280, 80
 _CDEF = """void spot_all(uint32_t span_ms, uint32_t step_ms, bool is_state, size_t count, const uint32_t *ms,

@@ -12,12 +12,12 @@ import numpy as np
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._scoring.guess_file import write_guesses
-from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._twin.boards import Event
-from gossamer.report._guesses import BLANK, FleetGuesses, confusion_card, read_guesses, timeline_card
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.scoring.guess_file import write_guesses
+from gossamer.fleet.scoring.scoring import Answers, judge_boards
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.twin.boards import Event
+from gossamer.report.guesses import BLANK, FleetGuesses, confusion_card, read_guesses, timeline_card
 from tests.messages import mentions
 
 FLEET = """

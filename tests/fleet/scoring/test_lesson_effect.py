@@ -13,10 +13,10 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.weights_file import Given, front_of
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._scoring.lesson_effect import (
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.weights_file import Given, front_of
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.scoring.lesson_effect import (
     AlarmChange,
     Alarms,
     Judged,
@@ -26,16 +26,16 @@ from gossamer.fleet._scoring.lesson_effect import (
     chance_of_split,
     compare_answers,
 )
-from gossamer.fleet._scoring.lesson_summary import summarize_lessons
-from gossamer.fleet._scoring.scoring import Answers, judge_board
-from gossamer.fleet._traces.board import trace_of
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._trial.request import SURE
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Event
-from gossamer.fleet._weights.recorded_lessons import IDLE_APP
-from gossamer.report._review import answers_section, read_review
-from gossamer.spec._spotting import UNKNOWN
+from gossamer.fleet.scoring.lesson_summary import summarize_lessons
+from gossamer.fleet.scoring.scoring import Answers, judge_board
+from gossamer.fleet.traces.board import trace_of
+from gossamer.fleet.traces.rows import blank_rows
+from gossamer.fleet.trial.request import SURE
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Event
+from gossamer.fleet.weights.recorded_lessons import IDLE_APP
+from gossamer.report.review import answers_section, read_review
+from gossamer.spec.spotting import UNKNOWN
 from tests.messages import mentions
 
 HEAD = 'name = "f"\n[model]\nweights = "weights.npz"\nbursts = true\nlayers = [2, 4, 3]\n[fleet]\nscaling = "data"\n'
@@ -215,7 +215,7 @@ def test_wrong_lessons_bring_a_warning_and_right_ones_do_not(capsys) -> None:
 
 @pytest.mark.long
 def test_nothing_is_compared_unasked_with_an_application_or_without_lessons(capsys, monkeypatch) -> None:
-    monkeypatch.setattr("gossamer.fleet._trial.before_lessons._play_alone", lambda *_: pytest.fail("a further run"))
+    monkeypatch.setattr("gossamer.fleet.trial.before_lessons._play_alone", lambda *_: pytest.fail("a further run"))
     write_table_project(low=(-51, -41), high=(41, 51))
     request = TryRequest(Path("f.toml"), [], None, None, None, None, Path("run"), SURE)
     assert try_boards(request, lambda line: None, lambda event, fleet: None).lessons is None
@@ -246,7 +246,7 @@ def write_signal(name: str, *stretches: tuple[int, int, str, str]) -> None:
 
 
 def test_the_held_out_recordings_of_a_project_wait_for_added_lessons(capsys, monkeypatch) -> None:
-    for module in "_scoring.results_wait", "_trial.before_lessons":
+    for module in "scoring.results_wait", "trial.before_lessons":
         monkeypatch.setattr(f"gossamer.fleet.{module}.SETTLE_MS", 3000)  # The burst takes longer.
     fleet_with(EVENTS)
     rest, swaying = (4, -60, "", ""), (1, -10, "", "")

@@ -8,14 +8,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, sketch_radio_options
-from gossamer.fleet._scoring.results_wait import Results, after_lessons, postponed
-from gossamer.fleet._scoring.score_table import score_notes
-from gossamer.fleet._traces.board import Trace, trace_of
-from gossamer.fleet._traces.rows import blank_rows
-from gossamer.fleet._trial.request import SURE
-from gossamer.fleet._trial.trial import Tried, TryRequest, try_boards
-from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioReport
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, OPEN_FRAMES, sketch_radio_options
+from gossamer.fleet.scoring.results_wait import Results, after_lessons, postponed
+from gossamer.fleet.scoring.score_table import score_notes
+from gossamer.fleet.traces.board import Trace, trace_of
+from gossamer.fleet.traces.rows import blank_rows
+from gossamer.fleet.trial.request import SURE
+from gossamer.fleet.trial.trial import Tried, TryRequest, try_boards
+from gossamer.fleet.twin.radio.espnow import REASSEMBLY, RadioReport
 from gossamer.spec.constants import BurstEvent
 from tests.fleet.runtime.test_rows import LIMITED, rows_at, write_fleet
 from tests.messages import mentions
@@ -96,7 +96,7 @@ def tried(folder: Path, *overrides: str) -> tuple[Tried, list[int]]:
     request = TryRequest(fleet.path, ["fleet.trial.timed=true", *overrides], None, None, None, None, folder / "o", SURE)
     ends_ms: list[int] = []
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gossamer.fleet._image.row_tables._settle_ms", lambda *_: 2000)
+        patch.setattr("gossamer.fleet.image.row_tables._settle_ms", lambda *_: 2000)
         return try_boards(request, print, lambda event, fleet: None, ends_ms.append), ends_ms
 
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import numpy as np
 
-from gossamer.fleet._scoring.score import judge
-from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._twin.boards import Event
+from gossamer.fleet.scoring.score import judge
+from gossamer.fleet.scoring.scoring import Answers, judge_boards
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.twin.boards import Event
 from tests.fleet.image.test_front_models import MODEL
 from tests.fleet.sensing import eye, fleet_of
 from tests.messages import mentions

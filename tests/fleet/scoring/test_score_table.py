@@ -2,9 +2,9 @@
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._scoring.score_table import score_notes
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.scoring.score_table import score_notes
 from tests.messages import mentions
 
 

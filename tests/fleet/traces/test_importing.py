@@ -17,10 +17,10 @@ import pytest
 from PIL import Image
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._traces.pictures import read_picture_trace
-from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.traces.pictures import read_picture_trace
+from gossamer.fleet.traces.trace import NOBODY, Trace
 from tests.fleet.sensors import DOOR
 from tests.fleet.traces.test_media_traces import write_wav
 from tests.messages import mentions

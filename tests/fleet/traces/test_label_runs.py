@@ -2,9 +2,9 @@
 
 import numpy as np
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import TraceReader
-from gossamer.fleet._traces.rows import NOBODY
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import TraceReader
+from gossamer.fleet.traces.rows import NOBODY
 from gossamer.spec.constants import Trouble
 from tests.fleet.sharing import House
 

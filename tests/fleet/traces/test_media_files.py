@@ -17,13 +17,13 @@ from numpy.typing import NDArray
 from PIL import Image
 
 from gossamer.errors import RunError
-from gossamer.fleet._traces import audio as audio_module
-from gossamer.fleet._traces import entries
-from gossamer.fleet._traces.audio import Audio, read_audio
-from gossamer.fleet._traces.entries import Entry
-from gossamer.fleet._traces.importing.memos import Memo
-from gossamer.fleet._traces.pictures import read_picture
-from gossamer.fleet._traces.tracks import read_track
+from gossamer.fleet.traces import audio as audio_module
+from gossamer.fleet.traces import entries
+from gossamer.fleet.traces.audio import Audio, read_audio
+from gossamer.fleet.traces.entries import Entry
+from gossamer.fleet.traces.importing.memos import Memo
+from gossamer.fleet.traces.pictures import read_picture
+from gossamer.fleet.traces.tracks import read_track
 
 F64 = NDArray[np.float64]
 PCM, FLOAT = 1, 3

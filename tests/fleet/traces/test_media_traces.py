@@ -13,10 +13,10 @@ from numpy.typing import ArrayLike
 from PIL import Image
 
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._image.recordings import measure_scaling, read_recordings
-from gossamer.fleet._traces.pictures import read_picture_trace
-from gossamer.fleet._traces.trace import NOBODY, read_fleet_trace
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.image.recordings import measure_scaling, read_recordings
+from gossamer.fleet.traces.pictures import read_picture_trace
+from gossamer.fleet.traces.trace import NOBODY, read_fleet_trace
 from tests.fleet.sensors import write_files
 
 HUM = """

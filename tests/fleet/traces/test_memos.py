@@ -13,7 +13,7 @@ import pytest
 import soundfile
 from PIL import Image
 
-from gossamer.fleet._traces.importing.memos import split_memo
+from gossamer.fleet.traces.importing.memos import split_memo
 from tests.fleet.traces.test_importing import Import, run, write_clips  # noqa: F401 (`run` is a fixture)
 from tests.fleet.traces.test_media_traces import write_wav
 from tests.messages import mentions

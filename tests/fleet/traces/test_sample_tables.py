@@ -11,9 +11,9 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import read_recordings
-from gossamer.fleet._traces.trace import NOBODY, Trace
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import read_recordings
+from gossamer.fleet.traces.trace import NOBODY, Trace
 from tests.fleet.sensors import APP, read_folder, write_files
 from tests.messages import mentions
 

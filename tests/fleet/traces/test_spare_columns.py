@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._config.traces import TracesSection
-from gossamer.fleet._traces.reading import Wanted, read_recording
+from gossamer.fleet.config.traces import TracesSection
+from gossamer.fleet.traces.reading import Wanted, read_recording
 from tests.messages import mentions
 
 ROWS = 240

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._traces.trace import NOBODY
+from gossamer.fleet.traces.trace import NOBODY
 from tests.fleet.sensors import read_folder
 
 Row = list[str]

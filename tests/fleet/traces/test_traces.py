@@ -12,10 +12,10 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.recordings import measure_scaling
-from gossamer.fleet._traces import rows as storage
-from gossamer.fleet._traces.trace import NOBODY, read_fleet_trace, read_trace
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.recordings import measure_scaling
+from gossamer.fleet.traces import rows as storage
+from gossamer.fleet.traces.trace import NOBODY, read_fleet_trace, read_trace
 from gossamer.spec.constants import Front
 from gossamer.spec.front import features
 from tests.fleet.sensors import APP, DOOR, read_folder, write_files

@@ -10,7 +10,7 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._trial.on_emulator import EmulatedAir
+from gossamer.fleet.trial.on_emulator import EmulatedAir
 from gossamer.record import read_run
 from gossamer.spec.constants import Note
 from gossamer.toolchain import find as find_compiler

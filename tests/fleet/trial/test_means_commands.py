@@ -11,20 +11,20 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from gossamer._extras.browser.description import check_runnable
-from gossamer._fitting.from_fleet import fleet_problem
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._broker.home_assistant import discovery
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.fetch import Fetcher
-from gossamer.fleet._replay.recall import recall
+from gossamer.extras.browser.description import check_runnable
+from gossamer.fitting.from_fleet import fleet_problem
+from gossamer.fleet.broker.home_assistant import discovery
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.fetch import Fetcher
+from gossamer.fleet.replay.recall import recall
 from gossamer.report import read_bursts
 from gossamer.spec.constants import BurstEvent, Note
+from gossamer.starters import begin
 from tests.fleet.broker.test_owner import built_in, carry
 from tests.fleet.esp_idf.test_starters import STARTS
 from tests.fleet.sensors import open_air, write_fleet

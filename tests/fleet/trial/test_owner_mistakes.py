@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.link.broker import LocalBroker
+from gossamer.starters import begin
 from tests.fleet.sensing import RATE_HZ
 from tests.fleet.traces.test_media_traces import write_wav
 from tests.fleet.trial.test_first_lessons import clips, with_noise

@@ -20,24 +20,24 @@ import soundfile
 from PIL import Image
 
 from gossamer.cli import main
-from gossamer.cli._fleet import print_scores
+from gossamer.cli.fleet_try import print_scores
 from gossamer.errors import RunError
-from gossamer.fleet._broker.status import Status, Statuses
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._scoring.machines.anomalies import Faults
-from gossamer.fleet._scoring.machines.notices import Notices, Run
-from gossamer.fleet._scoring.score import Score
-from gossamer.fleet._scoring.scoring import Answers, judge_boards
-from gossamer.fleet._traces.trace import NOBODY, Trace
-from gossamer.fleet._trial import clip_choice as _clip_choice
-from gossamer.fleet._trial.cutting import _picture, cut_clip
-from gossamer.fleet._trial.review_file import write_review
-from gossamer.fleet._twin.boards import Event
+from gossamer.fleet.broker.status import Status, Statuses
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.scoring.machines.anomalies import Faults
+from gossamer.fleet.scoring.machines.notices import Notices, Run
+from gossamer.fleet.scoring.score import Score
+from gossamer.fleet.scoring.scoring import Answers, judge_boards
+from gossamer.fleet.traces.trace import NOBODY, Trace
+from gossamer.fleet.trial import clip_choice as _clip_choice
+from gossamer.fleet.trial.cutting import _picture, cut_clip
+from gossamer.fleet.trial.review_file import write_review
+from gossamer.fleet.twin.boards import Event
 from gossamer.live import LiveRun, LiveServer
 from gossamer.record import RunReader, read_run
 from gossamer.report import Clip, Review, body, read_boards
-from gossamer.report._clips import clips_section
-from gossamer.report._review import answers_section, read_review, unscored_section
+from gossamer.report.clips import clips_section
+from gossamer.report.review import answers_section, read_review, unscored_section
 from gossamer.spec.constants import Lesson
 from tests.fleet.sensors import write_files
 from tests.messages import mentions

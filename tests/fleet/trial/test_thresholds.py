@@ -15,10 +15,10 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._scoring.machines.anomalies import Faults
-from gossamer.fleet._scoring.machines.notices import Notices, Run
-from gossamer.fleet._scoring.score import Confusion, Score
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.scoring.machines.anomalies import Faults
+from gossamer.fleet.scoring.machines.notices import Notices, Run
+from gossamer.fleet.scoring.score import Confusion, Score
 from tests.messages import mentions
 
 EXAMPLES = Path(__file__).parents[3] / "examples"

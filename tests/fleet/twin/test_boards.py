@@ -11,12 +11,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import data_key
-from gossamer.fleet._protocol.sealing import seal, unseal
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._replay.run_folder import links_of
-from gossamer.fleet._twin.boards import Air, Event
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import data_key
+from gossamer.fleet.protocol.sealing import seal, unseal
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.replay.run_folder import links_of
+from gossamer.fleet.twin.boards import Air, Event
 from gossamer.spec.constants import COORDINATOR, MessageType, Note
 from gossamer.spec.messages import Metrics
 from gossamer.spec.wire import Frame, Header, pack_frame, parse_frame

@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._network.shaping import LinkModel
-from gossamer.cli._fleet import _report_radio
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._traces.playing import idle_trace
-from gossamer.fleet._trial.request import SURE
-from gossamer.fleet._trial.trial import TryRequest, try_boards
-from gossamer.fleet._twin.boards import Air, Board, Message
-from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, Work
+from gossamer.cli.fleet_try import _report_radio
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.traces.playing import idle_trace
+from gossamer.fleet.trial.request import SURE
+from gossamer.fleet.trial.trial import TryRequest, try_boards
+from gossamer.fleet.twin.boards import Air, Board, Message
+from gossamer.fleet.twin.radio.espnow import REASSEMBLY, RadioModel, Work
+from gossamer.network.shaping import LinkModel
 from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType, Note
 from gossamer.spec.wire import Frame, Header, pack_frame
 from tests.fleet.runtime.test_rows import LIMITED, WITH_RANGES, rows_at, write_fleet

@@ -22,7 +22,7 @@ from PIL import Image
 
 from gossamer.cli import main
 from gossamer.errors import GossamerError, RunError
-from gossamer.fleet._config.fleet import load_fleet
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.native import FIRMWARE
 
 pytestmark = pytest.mark.long

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossamer.fleet._twin.devices.comparing import compare_changes, compare_picture, compare_readings, compare_sound
+from gossamer.fleet.twin.devices.comparing import compare_changes, compare_picture, compare_readings, compare_sound
 
 DRAW = np.random.default_rng(1)
 SOUND = DRAW.normal(0, 1000, 4000).astype(np.int16)

@@ -11,10 +11,10 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import RunError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
-from gossamer.fleet._scoring.scoring import explain_troubles
-from gossamer.fleet._twin.radio.espnow import REASSEMBLY, RadioModel, RadioReport, Work
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, OPEN_FRAMES, RadioOptions, read_radio_options
+from gossamer.fleet.scoring.scoring import explain_troubles
+from gossamer.fleet.twin.radio.espnow import REASSEMBLY, RadioModel, RadioReport, Work
 from gossamer.record import read_run
 from gossamer.spec.constants import COORDINATOR, HEADER_BYTES, TAG_BYTES, MessageType, Note, Trouble
 from gossamer.spec.wire import Frame, Header, fragment_message, pack_frame
@@ -190,7 +190,7 @@ def test_the_sizes_needed_cover_the_steps_before_and_after_an_overflow(
     waiting_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Three senders take turns in the first step. In the second, 20 frames come while the board is stalled."""
-    monkeypatch.setattr("gossamer.fleet._twin.radio.espnow._WAITING_BYTES_MAX", waiting_bytes)
+    monkeypatch.setattr("gossamer.fleet.twin.radio.espnow._WAITING_BYTES_MAX", waiting_bytes)
     model = RadioModel(RadioOptions(True, 12, 4, Path("sdkconfig")), 4, MTU, 4)
     model.step({0: [], **{board: message(board, 1) for board in (1, 2, 3)}})
     assert (model.report().needed[OPEN_FRAMES], lost(model.report())) == (3, {})

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._twin.heap import HeapRoom
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.twin.heap import HeapRoom
 from tests.fleet.rtos_app import PULSE
 
 pytestmark = pytest.mark.long

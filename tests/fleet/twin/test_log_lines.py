@@ -3,11 +3,11 @@
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._hardware.console import for_owner
-from gossamer.fleet._trial.narration import Narrator
-from gossamer.fleet._twin.boards import Event
-from gossamer.fleet._twin.log_lines import in_plain_words
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.hardware.console import for_owner
+from gossamer.fleet.trial.narration import Narrator
+from gossamer.fleet.twin.boards import Event
+from gossamer.fleet.twin.log_lines import in_plain_words
 from tests.fleet.runtime.test_rows import LIMITED, rows_at
 from tests.fleet.runtime.test_rows import write_fleet as write_rows_fleet
 from tests.fleet.sensors import write_fleet

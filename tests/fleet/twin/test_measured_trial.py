@@ -9,17 +9,17 @@ import pytest
 
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
-from gossamer.experiment._measurements import Measurements
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.sdkconfig import RadioOptions
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._trial.measured import packet_losses, slow_radio_obstacles, trial_origins
-from gossamer.fleet._trial.sketches import is_timed
-from gossamer.fleet._trial.study_file import load_fleet_study
-from gossamer.fleet._twin.boards import Air
-from gossamer.fleet._twin.energy import Meter
-from gossamer.fleet._twin.radio.espnow import RadioModel, Work
+from gossamer.experiment.measurements import Measurements
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.sdkconfig import RadioOptions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.trial.measured import packet_losses, slow_radio_obstacles, trial_origins
+from gossamer.fleet.trial.sketches import is_timed
+from gossamer.fleet.trial.study_file import load_fleet_study
+from gossamer.fleet.twin.boards import Air
+from gossamer.fleet.twin.energy import Meter
+from gossamer.fleet.twin.radio.espnow import RadioModel, Work
 from gossamer.spec.constants import EVERYBODY, HEADER_BYTES, TAG_BYTES, MessageType, Note
 from gossamer.spec.wire import Frame, pack_frame
 from tests.fleet.sensors import KEY, parts_of, write_fleet

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, build_board
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, build_board
 from gossamer.native import FIRMWARE, shared_library
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from tests.fleet.rtos_app import PULSE
 
 KEY = bytes(range(32))

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from gossamer.errors import RunError
-from gossamer.fleet._esp_idf.app_options import option_flags
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._twin.missing_names import build_remedy
+from gossamer.fleet.esp_idf.app_options import option_flags
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.twin.missing_names import build_remedy
 from gossamer.native import BuildError
 from tests.fleet.rtos_app import APP, EXPECTED, PULSE, play_scenes
 from tests.messages import mentions

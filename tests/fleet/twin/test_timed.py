@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 
 from gossamer import RunningFleet
-from gossamer._starters import begin
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, RadioOptions
-from gossamer.fleet._twin.radio.espnow import RadioModel, Work
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, RadioOptions
+from gossamer.fleet.twin.radio.espnow import RadioModel, Work
 from gossamer.spec.constants import Note
 from gossamer.spec.wire import Header
+from gossamer.starters import begin
 from tests.fleet.sensors import notes_of, write_fleet
 from tests.fleet.twin.test_espnow import MTU, STALL, message
 from tests.messages import mentions

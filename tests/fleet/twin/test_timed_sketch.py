@@ -12,13 +12,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer.fleet._esp_idf.sdkconfig import INBOX, sketch_radio_options
-from gossamer.fleet._folder.folder import JOURNAL, FleetFolder
-from gossamer.fleet._protocol.journal import read_journal
-from gossamer.fleet._replay.replay import replay
-from gossamer.fleet._trial.trial import TryRequest, open_try
-from gossamer.fleet._twin.boards import Air
-from gossamer.fleet._twin.radio.espnow import RadioModel, Work
+from gossamer.fleet.esp_idf.sdkconfig import INBOX, sketch_radio_options
+from gossamer.fleet.folder.folder import JOURNAL, FleetFolder
+from gossamer.fleet.protocol.journal import read_journal
+from gossamer.fleet.replay.replay import replay
+from gossamer.fleet.trial.trial import TryRequest, open_try
+from gossamer.fleet.twin.boards import Air
+from gossamer.fleet.twin.radio.espnow import RadioModel, Work
 from gossamer.spec.constants import METRIC_WORDS, Note
 from tests.fleet.sensors import notes_of
 from tests.fleet.twin.test_espnow import MTU, message

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._twin.boards import build_board
+from gossamer.fleet.twin.boards import build_board
 from tests.fleet.sensors import write_fleet
 from tests.messages import mentions
 

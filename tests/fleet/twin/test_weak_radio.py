@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import build_fleet_image
-from gossamer.fleet._protocol.messages import Line
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._twin.radio.espnow import loses_packet
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import build_fleet_image
+from gossamer.fleet.protocol.messages import Line
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.twin.radio.espnow import loses_packet
 from tests.arduino.fleets import WIDE
 from tests.fleet.runtime.test_rows import idle_trace
 

@@ -10,11 +10,11 @@ import pytest
 
 import gossamer as gs
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._image.voters import check_meaning
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.image.voters import check_meaning
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Model, Network, forward
 from tests.messages import mentions

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import scaling_of
-from gossamer.fleet._replay.replay import replay
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import scaling_of
+from gossamer.fleet.replay.replay import replay
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
 from tests.fleet.school import GIVEN, GivenSchool

@@ -14,15 +14,15 @@ import pytest
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._broker.watch import watching
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import fleet_words, scaling_of
-from gossamer.fleet._image.weights_file import Given
-from gossamer.fleet._replay.fetch import Learned, write_fetched
-from gossamer.fleet._traces.trace import find_traces, read_trace
-from gossamer.fleet._twin.boards import Air, build_board
-from gossamer.fleet._weights.starting import image_of
+from gossamer.fleet.broker.watch import watching
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import fleet_words, scaling_of
+from gossamer.fleet.image.weights_file import Given
+from gossamer.fleet.replay.fetch import Learned, write_fetched
+from gossamer.fleet.traces.trace import find_traces, read_trace
+from gossamer.fleet.twin.boards import Air, build_board
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.image import parse_image
 from tests.fleet.sensors import APP, KEY, write_fleet
 from tests.messages import mentions

@@ -10,18 +10,18 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer._fitting.from_data import data_problem
-from gossamer._fitting.from_fleet import fleet_problem
 from gossamer.cli import main
 from gossamer.errors import GossamerError
-from gossamer.fleet._config.fleet import load_fleet
-from gossamer.fleet._firmware.cautions import cautions
-from gossamer.fleet._folder.folder import FleetFolder
-from gossamer.fleet._image.image import fleet_words, scaling_of
-from gossamer.fleet._image.outlines import outlines_in
-from gossamer.fleet._image.weights_file import Given, front_of
-from gossamer.fleet._replay.fetch import Learned, write_fetched
-from gossamer.fleet._weights.starting import image_of, read_given
+from gossamer.fitting.from_data import data_problem
+from gossamer.fitting.from_fleet import fleet_problem
+from gossamer.fleet.config.fleet import load_fleet
+from gossamer.fleet.firmware.cautions import cautions
+from gossamer.fleet.folder.folder import FleetFolder
+from gossamer.fleet.image.image import fleet_words, scaling_of
+from gossamer.fleet.image.outlines import outlines_in
+from gossamer.fleet.image.weights_file import Given, front_of
+from gossamer.fleet.replay.fetch import Learned, write_fetched
+from gossamer.fleet.weights.starting import image_of, read_given
 from gossamer.runs.watching import Terminal
 from gossamer.spec.constants import BURST_ADAPTIVE, Block
 from gossamer.spec.image import parse_image
@@ -164,7 +164,7 @@ def test_outlines_follow_the_inputs_into_the_order_of_boards() -> None:
 def test_outlines_are_left_out_of_an_image_that_has_no_room_for_them(monkeypatch: pytest.MonkeyPatch) -> None:
     train()
     room = len(image()) - 1
-    monkeypatch.setattr("gossamer.fleet._weights.starting.image_room_bytes", lambda: room)
+    monkeypatch.setattr("gossamer.fleet.weights.starting.image_room_bytes", lambda: room)
     assert len(image()) < room and warns_of_outlines()
 
 

@@ -12,13 +12,13 @@ from typing import Any
 
 import pytest
 
-from gossamer._extras.browser.site import write_site
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
-from gossamer.fleet._config.fleet import Fleet, load_fleet
-from gossamer.fleet._weights.starting import image_of
-from gossamer.spec._given import GivenRows
+from gossamer.extras.browser.site import write_site
+from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.weights.starting import image_of
 from gossamer.spec.constants import Block
+from gossamer.spec.given import GivenRows
 from gossamer.spec.image import parse_image
 from tests.fleet.browser.browser import RATE_HZ, needs_node, needs_zig, run_script, scenes, starter, starter_site, turns
 from tests.messages import mentions

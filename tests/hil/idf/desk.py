@@ -164,8 +164,8 @@ class Desk:
         for name in "IDF_PYTHON_ENV_PATH", "GOSSAMER_KEY_FILE", "SDKCONFIG_DEFAULTS":
             patch.delenv(name, raising=False)
         patch.setattr("gossamer.hil.locks._shared_folder", lambda: folder / "locks")
-        patch.setattr("gossamer.hil._idf.node_program.make_cache_folder", lambda error: folder / "cache")
-        for module in "hil._idf.console", "fleet._hardware.console", "fleet._hardware.cable":
+        patch.setattr("gossamer.hil.idf.node_program.make_cache_folder", lambda error: folder / "cache")
+        for module in "hil.idf.console", "fleet.hardware.console", "fleet.hardware.cable":
             patch.setattr(f"gossamer.{module}.START_S", 240.0)  # A board compiles its program first.
         patch.setattr(usb, "_list_ports", lambda: self._ports)
         patch.setattr(socket, "getaddrinfo", self._look_up)

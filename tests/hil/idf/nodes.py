@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from gossamer.job import Job
-from gossamer.toolchain._identity import pack_identity
+from gossamer.toolchain.identity import pack_identity
 from tests.hil.idf.project import PROJECT
 
 FLASH_BYTES: Final = 4 << 20

@@ -12,7 +12,7 @@ import pytest
 
 from gossamer.native import CHECKED, FIRMWARE, core_sources, executable, shared_object
 from gossamer.native._build import fleet_sources as native_fleet_sources
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 
 HERE: Final = Path(__file__).parent
 STUBS: Final = HERE / "stubs"

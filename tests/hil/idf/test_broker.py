@@ -13,12 +13,12 @@ from typing import Any
 
 import pytest
 
-from gossamer._util.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, Address
-from gossamer._util.keys import KEY_FILE_VARIABLE
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.link.mqtt import Client
 from gossamer.link.ports import free_port
+from gossamer.util.broker import CA_FILE_VARIABLE, PASSWORD_FILE_VARIABLE, Address
+from gossamer.util.keys import KEY_FILE_VARIABLE
 from tests.hil.idf.nodes import boards
 from tests.link.test_mqtt import MOSQUITTO, until
 from tests.link_fakes import small_job

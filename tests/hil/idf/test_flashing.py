@@ -18,14 +18,14 @@ import gossamer
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.hil import Port
-from gossamer.hil._choosing import Choice
-from gossamer.hil._idf import nodes
-from gossamer.hil._idf.contents import Board
-from gossamer.hil._idf.node_program import variant_for
-from gossamer.hil._idf.wireless import WirelessBench
+from gossamer.hil.choosing import Choice
+from gossamer.hil.idf import nodes
+from gossamer.hil.idf.contents import Board
+from gossamer.hil.idf.node_program import variant_for
+from gossamer.hil.idf.wireless import WirelessBench
 from gossamer.link.coordinator import Coordinator
-from gossamer.runs._dialog import TerminalDialog
-from gossamer.runs._wired import bare_bench
+from gossamer.runs.dialog import TerminalDialog
+from gossamer.runs.wired import bare_bench
 from tests.fleet.flashing import APP, IDENTITY, IMAGE, NVS, SAMPLES, table_bytes
 from tests.hil.idf.desk import HOST, PASSWORD, WIFI, Desk, NodeChip, desk  # noqa: F401
 from tests.link_fakes import small_job

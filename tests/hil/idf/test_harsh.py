@@ -23,7 +23,7 @@ from gossamer.hil.networked import NetworkedPlace
 from gossamer.job import Job
 from gossamer.link.mqtt import Client, MqttCarrier
 from gossamer.native import FIRMWARE, core_sources, declarations, shared_library
-from gossamer.native._plan import memory_plan
+from gossamer.native.plan import memory_plan
 from gossamer.spec.constants import DATA_TYPE_MIN, MessageType
 from tests.conformance.test_equal import first_difference, run
 from tests.hil.idf import test_flashing
@@ -167,8 +167,8 @@ def test_random_trouble_at_a_broker(
     seed: int, mqtt_node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Pauses are a hundredth of up to 30 s, and so is the time after which the coordinator compares what it has."""
-    monkeypatch.setattr("gossamer.link._mqtt_end._QUIET_S", 0.02)
-    monkeypatch.setattr("gossamer.link._mqtt_end._QUIET_MOST_S", 0.6)
+    monkeypatch.setattr("gossamer.link.mqtt_end._QUIET_S", 0.02)
+    monkeypatch.setattr("gossamer.link.mqtt_end._QUIET_MOST_S", 0.6)
     chance = random.Random(seed)
     troubles = ["board pauses", "PC pauses", "PC reconnects", "broker restarts"]
     troubles += chance.choices(troubles, k=2) + (["board resets"] if seed % 4 == 3 else [])

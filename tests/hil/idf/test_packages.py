@@ -14,7 +14,7 @@ import gossamer
 from gossamer import cli
 from gossamer.codegen.arduino import main
 from gossamer.native import FIRMWARE
-from gossamer.native._flags import NODE_FOLDERS
+from gossamer.native.flags import NODE_FOLDERS
 from tests.hil.idf.project import CORE, HEADERS, NODE, WARNINGS, kconfig, sources
 from tests.hil.idf.test_project import needs_cmake, registered
 from tests.link_fakes import small_job

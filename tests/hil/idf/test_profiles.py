@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from gossamer.cli import main
-from gossamer.fleet._folder.releases.signing import OwnerKey, Parcel
+from gossamer.fleet.folder.releases.signing import OwnerKey, Parcel
 from gossamer.job import Job
-from gossamer.runs._profiles import write_module_files
+from gossamer.runs.profiles import write_module_files
 from tests.conformance.test_equal import first_difference, run
 from tests.fleet.esp_idf.test_idf import KNOWS
 from tests.fleet.sensors import write_fleet

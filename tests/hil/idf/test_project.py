@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from gossamer._util.keys import kept_key
 from gossamer.cli import main
 from gossamer.native import FIRMWARE
+from gossamer.util.keys import kept_key
 from tests.hil.idf.nodes import EXPERIMENT_AT, FLASH_BYTES, IDENTITY_AT
 from tests.hil.idf.project import (
     CORE,

@@ -118,7 +118,7 @@ def _built(folder, build):
 
 @functools.cache
 def _selftest_output():
-    from gossamer.twin_emu._checks.selftest import on_qemu
+    from gossamer.twin_emu.checks.selftest import on_qemu
 
     return on_qemu().encode("latin-1")
 

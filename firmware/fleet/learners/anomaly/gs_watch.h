@@ -1,4 +1,4 @@
-/* Watching a machine that changes slowly (SPEC.md 15.16); the numpy form is gossamer/spec/_watching.py.
+/* Watching a machine that changes slowly (SPEC.md 15.16); the numpy form is gossamer/spec/watching.py.
 
    A window has *changed* if it is far from the taught samples and from the followed ones, which trail the machine. It is
    *louder* if it exceeds the taught samples alone, so that following cannot hide wear. All arithmetic is in whole numbers. */

@@ -1,5 +1,5 @@
 /* The linker puts __wrap_esp_panic_handler in front of ESP-IDF's handler (CMakeLists.txt). The line is read by
-   gossamer/_crashes/reports.py. */
+   gossamer/crashes/reports.py. */
 #include "last_panic.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* The parts of a board under ESP-IDF that decide what it receives over ESP-NOW, for the timing model of `gossamer fleet try`
-   (gossamer/fleet/_twin/radio/espnow.py). Fragments, their reassembly, the inbox's size and the journal are the firmware's own code. */
+   (gossamer/fleet/twin/radio/espnow.py). Fragments, their reassembly, the inbox's size and the journal are the firmware's own code. */
 #ifndef GS_RECEIVER_H
 #define GS_RECEIVER_H
 

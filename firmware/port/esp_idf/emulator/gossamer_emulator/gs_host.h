@@ -1,4 +1,4 @@
-/* The emulated board's line to `gossamer fleet try`, and the files in its folder there (gossamer/fleet/_hardware/emulated/board.py).
+/* The emulated board's line to `gossamer fleet try`, and the files in its folder there (gossamer/fleet/hardware/emulated/board.py).
 
    The line carries the messages of port/pc/gs_line.h over QEMU's semihosting. Unlike a UART, that stops the chip's clock
    while the board waits for the others, so the load of the PC cannot set off a watchdog. */

@@ -1,4 +1,4 @@
-/* The parts of a test build. gossamer/fleet/_hardware/usb is the other end of its line. */
+/* The parts of a test build. gossamer/fleet/hardware/usb is the other end of its line. */
 #ifndef GS_HIL_H
 #define GS_HIL_H
 

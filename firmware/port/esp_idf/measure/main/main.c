@@ -1,4 +1,4 @@
-/* Measures ESP-NOW and the free heap for `gossamer board calibrate` (hil/_measuring/radio.py), with the code through
+/* Measures ESP-NOW and the free heap for `gossamer board calibrate` (hil/measuring/radio.py), with the code through
    which nodes and fleets use the radio.
 
    Requests and answers are frames on the node's serial line. Both are four little-endian words: a letter, two numbers,

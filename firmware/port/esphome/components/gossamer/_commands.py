@@ -1,4 +1,4 @@
-"""The options about typed commands. The work is done by gossamer/_extras/typed, as it is for a fleet file."""
+"""The options about typed commands. The work is done by gossamer/extras/typed, as it is for a fleet file."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ TRIGGERS: Final = ("on_wake", "on_sleep", "on_unsure")
 _OPTIONS: Final = (CONF_TYPED, CONF_SAY, CONF_PRONOUNCE, CONF_MARGIN, CONF_VARIANTS, CONF_WAKE_WORD)
 
 _LOGGER: Final = logging.getLogger(__name__)
-_typed: Final = _image.load("_extras/typed/__init__.py")
+_typed: Final = _image.load("extras/typed/__init__.py")
 _advice: Final = importlib.import_module(f"{_typed.__name__}.advice")
 _commands: Final = importlib.import_module(f"{_typed.__name__}.commands")
 _vocabulary: Final = importlib.import_module(f"{_typed.__name__}.vocabulary")

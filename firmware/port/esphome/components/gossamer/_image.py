@@ -45,9 +45,9 @@ def load(path: str) -> ModuleType:
 
 
 constants = load("spec/constants.py")
-tables = load("spec/_fronts/_tables.py")
-regions = load("spec/_fronts/_region.py")
-_given = load("spec/_given.py")
+tables = load("spec/fronts/tables.py")
+regions = load("spec/fronts/region.py")
+_given = load("spec/given.py")
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Read a model that `gossamer models esphome` exported; gossamer/_extras/esphome.py describes the file."""
+"""Read a model that `gossamer models esphome` exported; gossamer/extras/esphome.py describes the file."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SIDE_MIN: Final = 8  # of a picture; [1, 128, 6, 1] is a window of six sensors
 # Estimates for ESPHome with Wi-Fi and its API: the static RAM that it leaves, and the flash that it takes.
 _FREE_RAM_BYTES: Final = {"ESP32S3": 200_000, "ESP32": 90_000}
 _FREE_RAM_BYTES_ELSEWHERE: Final = 120_000
-_BLOCK_BYTES: Final = 180_000  # of that in one piece: BLOCK_BYTES_WITH_WIFI of gossamer/experiment/_room.py
+_BLOCK_BYTES: Final = 180_000  # of that in one piece: BLOCK_BYTES_WITH_WIFI of gossamer/experiment/free_memory.py
 _PROGRAM_BYTES, _OTHER_PARTITIONS_BYTES = 1_100_000, 0x80000
 
 

@@ -43,9 +43,9 @@ def _folder() -> Path:
 
 
 def _bundling() -> ModuleType:
-    """Load gossamer/_bundling.py by its path. Importing the package `gossamer` would need numpy."""
+    """Load gossamer/bundling.py by its path. Importing the package `gossamer` would need numpy."""
     bundling = ModuleType("_gossamer_bundling")
-    SourceFileLoader(bundling.__name__, str(FIRMWARE.parent / "gossamer/_bundling.py")).exec_module(bundling)
+    SourceFileLoader(bundling.__name__, str(FIRMWARE.parent / "gossamer/bundling.py")).exec_module(bundling)
     return bundling
 
 

@@ -1,0 +1,350 @@
+"""Bring an author's rules into an experiment: `name = "one_peer.py:OnePeer"` in [policy], `policy = ...` in [schedule].
+
+What an experiment needs to know of a class without running its file stands in its section, too: so whoever reads a
+run's folder runs nobody's Python. Where the class itself is needed, as for a replay, it is read from the file's text.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from difflib import get_close_matches
+from importlib.util import decode_source
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final, Self
+
+from pydantic import AfterValidator, ConfigDict, Field, PrivateAttr
+
+from gossamer.errors import GossamerError, RunError
+from gossamer.experiment._explain import Finding, explain_unknown
+from gossamer.experiment.editors import IN_FILE
+from gossamer.experiment.section import Section
+from gossamer.spec.constants import RULES_OPTIONS_MAX
+from gossamer.util.code_copy import CodeCopy
+
+if TYPE_CHECKING:
+    from gossamer.rules import Program
+    from gossamer.rules.program import Role
+
+TAGS: Final[dict[str, str]] = {"policy": "name", "schedule": "policy"}  # the key that names the class, by section
+CODE_KEYS: Final = {**TAGS, "metrics": "callback", "faults": "attack"}  # The keys that may name a Python file.
+WORKED_OUT: Final = ("hash", "everybody", "asks")  # what a class says itself, written out
+# The common options for which a class may have its own defaults, with their values.
+_CLASS_DEFAULTS: Final[Mapping[str, tuple[int | str, ...]]] = {
+    "bits": (32, 16, 8, 4, 2, 1),
+    "frames": ("joined", "independent"),
+}
+
+
+def names_rules(value: Any) -> bool:
+    """Tell whether a policy's or schedule's name is that of a class in a file."""
+    return isinstance(value, str) and re.fullmatch(r"(?s:.+)\.py:[^\W\d]\w*", value) is not None
+
+
+def selects_rules(section: str, value: Any) -> bool:
+    """Tell whether a section's name stands for a class: one in a file, or in [policy] a method of the library."""
+    from gossamer.rules.methods import METHODS
+
+    return names_rules(value) or (section == "policy" and isinstance(value, str) and value in METHODS)
+
+
+def other_choices(section: str, given: Any, mend: str) -> str:
+    """Add to the advice about an unknown name what else it may be, beside the built-in ones."""
+    from gossamer.rules.methods import METHODS
+
+    own = "or a class of yours, FILE.py:CLASS"
+    if section != "policy":
+        return f"{mend}; {own}"
+    if upgrade := _advice_on_attacks(given):
+        return f'{upgrade}, and policy.name = "dpsgd" or a defence'
+    if close := get_close_matches(str(given).lower(), METHODS, 1, 0.8):
+        mend = f"{mend.partition('; did you mean')[0]}; did you mean {close[0]!r}?"
+    return f"{mend}; {own}; or one of `gossamer experiment methods`"
+
+
+def _method_or_source(text: str) -> str:
+    """Replace a method's name by its file and class; from then on it is treated like an author's."""
+    from gossamer.rules.methods import METHODS, source_of
+
+    return source_of(text) if text in METHODS else _source(text)
+
+
+def _source(text: str) -> str:
+    if not names_rules(text):
+        raise ValueError("does not name a class in a file; write FILE.py:CLASS")
+    return text
+
+
+Source = Annotated[str, AfterValidator(_source), IN_FILE]
+PolicySource = Annotated[str, AfterValidator(_method_or_source), IN_FILE]
+Digest = Annotated[str, Field(pattern=r"^[0-9a-f]{8}$")]
+
+
+class OwnRules(Section):
+    """Hold a class of rules by its name; its own options follow those that are common to all."""
+
+    model_config = ConfigDict(extra="allow")
+
+    hash: Digest | None = None
+    """Filled in from the class; do not set it. It detects changes to the rule file after a run was recorded."""
+    _only_read_in: Path | None = PrivateAttr(None)  # the folder that named the file, if the file must not run
+    # The parents and constants that the class had when the experiment was read; other processes and copies get these.
+    _addition: str = PrivateAttr("")
+    _copy: CodeCopy | None = PrivateAttr(None)
+
+    def with_copy(self, copy: CodeCopy) -> Self:
+        """Return the same section, which reads a copy instead of its file."""
+        section = self.model_copy()
+        section._copy = copy
+        return section
+
+    @property
+    def code_copy(self) -> CodeCopy | None:
+        """The copy that it reads instead of its file, in a study."""
+        copy: CodeCopy | None = (self.__pydantic_private__ or {}).get("_copy")
+        return copy
+
+    def only_read(self, folder: Path) -> Self:
+        """Return the same section, whose file is found from a folder and never run."""
+        section = self.model_copy()
+        section._only_read_in = folder.resolve()
+        return section
+
+    def load(self, source: str, name: str) -> Program:
+        """Read a class for the section `name`, which runs its file unless `only_read` says no. Raises RulesError."""
+        from gossamer.rules.drafts.program import load_or_draft  # here, as most experiments need no compiler
+
+        may_run, recorded = self._only_read_in is None, int(self.hash or "0", 16)
+        role: Role = "policy" if name == "policy" else "schedule"
+        if (copy := self.code_copy) is None:
+            return load_or_draft(self._added(), source, self.folder, role, may_run, recorded)
+        with copy.imported():
+            program = load_or_draft(self._added(), source, self.folder, role, may_run, recorded, copy)
+        if program.hash != recorded:
+            fix = "save the modules that it imports, restart Python, and repeat the study"
+            raise RunError("is another class in a new process than in the one that began the study", source, fix)
+        return program
+
+    def _added(self) -> str:
+        return str((self.__pydantic_private__ or {}).get("_addition", ""))  # The pickles of 0.24.0 have none.
+
+    @property
+    def folder(self) -> Path:
+        """The folder from which the class's file is found."""
+        return self._only_read_in or Path()
+
+    @property
+    def own(self) -> dict[str, Any]:
+        """The class' own options, as the experiment has them."""
+        return dict(self.model_extra or {})
+
+
+def complete_copy(section: Section, file: Path) -> bytes:
+    """Return the file of a section's class, with all that is needed to read it without running it. Raises OSError."""
+    content, addition = file.read_bytes(), section._added().encode() if isinstance(section, OwnRules) else b""
+    return content.removesuffix(addition) + addition
+
+
+def keep_files(sections: Mapping[str, Section], folder: Path) -> dict[str, Section]:
+    """Copy the files of classes and of an attack into a folder; return the sections that name them there."""
+    kept: dict[str, Section] = {}
+    taken: dict[str, bytes] = {}
+    for name, section in sections.items():
+        tag = CODE_KEYS[name]
+        if not names_rules(source := getattr(section, tag)) or tag in section.unused():
+            continue
+        from gossamer.rules.drafts.program import draft_hash
+
+        file, member = split(source)
+        is_class = isinstance(section, OwnRules)
+        file = section.folder / file if isinstance(section, OwnRules) else file
+        content, own_name = complete_copy(section, file), file.name
+        if taken.setdefault(own_name, content) != content:
+            own_name = f"{name}_{own_name}"
+        (folder / own_name).write_bytes(content)
+        if not is_class or getattr(section, "hash") == f"{draft_hash(file, member, decode_source(content)):08x}":  # noqa: B009
+            _keep_siblings(file, content, folder)
+        kept[name] = section.model_copy(update={tag: f"{own_name}:{member}"})
+    return kept
+
+
+def _keep_siblings(file: Path, content: bytes, folder: Path) -> None:
+    """Copy the modules beside a draft that it imports. A trusted copy of the file then runs as the file does."""
+    from gossamer.rules.drafts.siblings import sibling_texts
+
+    for module in sibling_texts(file, decode_source(content)):
+        copy = folder / module.relative_to(file.parent)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(module.read_bytes())
+
+
+def as_recorded(policy: Section, recorded: Section, folder: Path, name: str = "policy") -> Section:
+    """Replace a class whose shipped method or parent has changed by the copy in a folder, which is never run.
+
+    The folder is a run's or a fleet's. With `name="schedule"`, the first two arguments are that section.
+    """
+    from gossamer.rules.methods import METHODS, source_of
+    from gossamer.rules.program import differ_only_in_parents
+
+    if not (isinstance(policy, OwnRules) and isinstance(recorded, OwnRules)) or policy.hash == recorded.hash:
+        return policy
+    source, copy = (getattr(one, TAGS[name]) for one in (policy, recorded))
+    if split(source)[1] != split(copy)[1]:
+        return policy
+    copy = f"{folder.resolve()}/{short(copy)}"
+    kept = policy.model_copy(update={TAGS[name]: copy, "hash": recorded.hash}).only_read(folder)
+    kept._addition = ""
+    try:
+        now, then = policy.load(source, name), kept.load(copy, name)
+    except GossamerError:
+        return policy
+    is_shipped = source in map(source_of, METHODS) and short(source) == short(copy)
+    if f"{then.hash:08x}" != recorded.hash or not (is_shipped or differ_only_in_parents(now, then)):
+        return policy
+    for option in now.options:  # An option that came later does not count, unless the experiment changes it.
+        if option.name not in recorded.own and kept.model_extra and kept.own.get(option.name) == option.value:
+            del kept.model_extra[option.name]
+    dropped = {option.name: option.value for option in then.options if option.name not in kept.own}
+    return kept.model_copy(update=dropped)
+
+
+def class_names(sections: Mapping[str, Section]) -> list[str]:
+    """Name the classes of sections, without reading them."""
+    own = {name: section for name, section in sections.items() if isinstance(section, OwnRules)}
+    return [split(getattr(section, TAGS[name]))[1] for name, section in own.items()]
+
+
+def told_apart(options: Mapping[str, Any], name: str) -> dict[str, Any]:
+    """Return a section's values without where its class stands, but with what the class means."""
+    tag, hash_key = (CODE_KEYS[name], "attack_hash") if name == "faults" else (TAGS.get(name), "hash")
+    if tag is None or not names_rules(options.get(tag)):
+        return dict(options)
+    others = {key: value for key, value in options.items() if key != hash_key}
+    return {**others, tag: f"{split(options[tag])[1]}, rules {options.get(hash_key)}"}
+
+
+def split(source: str) -> tuple[Path, str]:
+    """Return the file and the class."""
+    file, _, name = source.rpartition(":")
+    return Path(file), name
+
+
+def short(source: str) -> str:
+    """Name a class without the folders of its file."""
+    file, name = split(source)
+    return f"{file.name}:{name}"
+
+
+def complete(name: str, section: OwnRules, folder: Path, rounds: int) -> tuple[OwnRules, list[Finding]]:
+    """Write out what the class of a section says; return also what is wrong with it."""
+    from gossamer.rules import RulesError
+    from gossamer.rules.layout import option_count
+    from gossamer.rules.program import addition_of
+
+    tag = TAGS[name]
+    file, class_name = split(getattr(section, tag))
+    source = f"{(folder / file).resolve()}:{class_name}"
+    try:
+        program = section.load(source, name)
+    except RulesError as error:
+        return section, [((name, tag), str(error), None)]
+    common = [key for key in type(section).model_fields if key not in (tag, *WORKED_OUT)]
+    own = {option.name: option.value for option in program.options}
+    wrong: list[Finding] = [
+        ((name, tag), f"{class_name}'s option {key!r} has the name of a built-in option", "give it another name")
+        for key in own
+        if key in type(section).model_fields
+    ]
+    for key, value in section.own.items():
+        if key not in own:
+            where, what, mend = explain_unknown((name, key), [*own, *common], [], "key")
+            if isinstance(constant := getattr(program.read.cls, key, None), int | float):
+                mend = f"make it an option in the class: {key} = option({type(constant).__name__}, {constant})"
+            wrong.append(
+                (where, what, _advice_on_baselines(short(source), key) or _advice_on_attacks(key, value) or mend)
+            )
+            continue
+        try:
+            program.values({key: value}, rounds=rounds)
+        except RulesError as error:
+            wrong += [((name, key), problem.what, problem.mend) for problem in error.problems]
+    if (words := option_count(program.read)) > RULES_OPTIONS_MAX:
+        what = f"the options of {class_name} take {words} words of storage"
+        wrong.append(
+            ((name, tag), what, f"allowed {RULES_OPTIONS_MAX}: a list of rounds takes 9 words, any other option 1")
+        )
+    digest = f"{program.hash:08x}"
+    if section.hash not in (None, digest):
+        what = f"is {section.hash}, but {short(source)} is {digest} now: the file has changed since"
+        wrong.append(((name, "hash"), what, "remove the key to accept the changed file"))
+    known: dict[str, Any] = {"everybody": program.everybody, "asks": program.asks} if name == "policy" else {}
+    if name == "policy":
+        defaults, faults = _policy_defaults(section, program)
+        known |= defaults
+        wrong += faults
+    completed = section.model_copy(update={tag: source, "hash": digest, **known, **own, **section.own})
+    completed._addition = addition_of(program)
+    return completed, wrong
+
+
+def declared_defaults(program: Program) -> dict[str, Any]:
+    """Return a class's `policy_defaults`. It is empty if that name is anything but a tuple of pairs."""
+    declared = getattr(program.read.cls, "policy_defaults", ())
+    if isinstance(declared, tuple) and all(isinstance(pair, tuple) and len(pair) == 2 for pair in declared):
+        return {str(key): value for key, value in declared}
+    return {}
+
+
+def _policy_defaults(section: OwnRules, program: Program) -> tuple[dict[str, Any], list[Finding]]:
+    """Return the class's defaults for the common options that the experiment leaves unset, and their faults."""
+    defaults = {}
+    wrong: list[Finding] = []
+    for key, value in declared_defaults(program).items():
+        allowed = _CLASS_DEFAULTS.get(key, ())
+        if not any(value == choice and type(value) is type(choice) for choice in allowed):
+            fix = f"allowed {', '.join(map(repr, allowed))}" if allowed else "it can set only bits and frames"
+            wrong.append((("policy", "name"), f"{program.name}'s policy_defaults sets {key} to {value!r}", fix))
+        elif key not in section.model_fields_set:
+            defaults[key] = value
+    return defaults, wrong
+
+
+def _advice_on_baselines(source: str, key: str) -> str | None:
+    """Point from `dfa` and `sdfa` to their variants. More options would change the identity of their recorded runs."""
+    if source not in ("dfa.py:Dfa", "dfa.py:Sdfa") or key not in ("threshold", "success", "by_success", "reshuffle"):
+        return None
+    return 'choose "tinygist_dfa" or "tinygist_sdfa", which have threshold and by_success, and the latter reshuffle'
+
+
+def _advice_on_attacks(name: Any, strength: Any = None) -> str | None:
+    """Give the upgrade step for the methods and options `alie` and `ipm`. The former option `alie` was subtracted."""
+    if name not in ("alie", "ipm"):
+        return None
+    advice = f'it is an attack now: set faults.attack = "{name}"'
+    if not isinstance(strength, int | float):
+        return advice
+    if not strength:
+        return "remove it, since attacks are now set in faults.attack"
+    option = f"z = {-strength:g}" if name == "alie" else f"epsilon = {strength:g}"
+    return f"{advice} and faults.attack_options = {{ {option} }}"
+
+
+def misfits(policy: Section, schedule: Section, rounds: int) -> Iterator[Finding]:
+    """Find what is wrong with two classes together."""
+    if not (isinstance(policy, OwnRules) and isinstance(schedule, OwnRules)):
+        return
+    sources = [getattr(section, TAGS[name]) for name, section in (("policy", policy), ("schedule", schedule))]
+    if sources[0] == sources[1]:
+        what = f"is {short(sources[0])}, the same class as policy.name, which already sets the learning rate"
+        yield ("schedule", "policy"), what, "remove it"
+        return
+    programs = [policy.load(sources[0], "policy"), schedule.load(sources[1], "schedule")]
+    own = [program.values(part.own, rounds=rounds) for program, part in zip(programs, (policy, schedule), strict=True)]
+    count = sum(len(program.words(values)) for program, values in zip(programs, own, strict=True))
+    if count > RULES_OPTIONS_MAX:
+        what = f"needs {count} words of storage for its options and those of policy.name"
+        yield (
+            ("schedule", "policy"),
+            what,
+            f"allowed {RULES_OPTIONS_MAX}: a list of rounds takes 9 words, any other option 1",
+        )

@@ -1,0 +1,43 @@
+"""Carry what a run knows about its model into the export of that model's file."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from gossamer.codegen.inspection.host import HostModel
+from gossamer.codegen.program import Program
+from gossamer.codegen.quantization.tasks.task import TaskLoss
+from gossamer.errors import GossamerError
+from gossamer.exporting.scaling import header_of
+from gossamer.spec.nn import F32
+from gossamer.util.interface import Interface
+
+
+@dataclass(frozen=True, eq=False)
+class Trained:
+    """What the export of a run adds to that of a model file."""
+
+    interface: Interface | None  # It is None if the units of the inputs are not known.
+    lines: Sequence[str]  # for the report
+    own_task: Callable[[HostModel], TaskLoss] | None  # It judges a quantized model by the run's metric.
+    sample_file: Path | None = None  # The input of a package's example, as the model reads it.
+    readings: F32 | None = None  # The same sample in the user's order and units.
+
+    def headers(self, program: Program, note: Callable[[str], None]) -> dict[str, bytes]:
+        """Return NAME_scaling.h for the program that takes the input. Raises GossamerError."""
+        interface, name = self.interface, program.settings.name
+        if interface is None:
+            return {}
+        if (count := program.graph.inputs[0].size) != interface.width:
+            whole = np.stack([*interface.affine(), *(() if interface.limits is None else interface.limits)])
+            step = whole[:, np.arange(count) % interface.width]
+            if interface.by_sample or not np.array_equal(step[:, np.arange(interface.width) % count], whole):
+                what = "the run scaled the readings by their position in a window or by the whole window"
+                raise GossamerError(what, "--stream", 'train it with data.scaling = "global" or "none"')
+            interface = Interface((count,), shift=step[0], divisor=step[1], limits=step[2:] if len(step) > 2 else None)
+            note(f"{name}_scale_input takes the {count} numbers of one step, with the channels last")
+        return {f"{name}_scaling.h": header_of(name, interface)}

@@ -1,5 +1,0 @@
-"""Make fleet projects from a user's tables, recordings or runs (`gossamer new`).
-
-`tables`, `signals` and `from_run` each handle one kind of input. The modules beside them fit a project to its boards
-and preview how well it learns. `gossamer.cli._new` drives the steps, and `gossamer._starters` copies the starter.
-"""

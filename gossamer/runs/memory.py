@@ -1,0 +1,107 @@
+"""Refuse a simulation that cannot fit this machine's memory, and choose how many of them run at once."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final
+
+from gossamer.errors import ExperimentError, Problem
+from gossamer.timing.footprint import Samples, footprint
+from gossamer.util.memory import SMALL_BYTES, Memory, amount, free_memory
+from gossamer.util.packed import unpacked_bytes
+from gossamer.util.text import counted
+
+if TYPE_CHECKING:
+    from gossamer.experiment import Experiment
+    from gossamer.job import Job
+
+# A refusal rests on the bare estimate, so that what fits is not refused. Advice has margins, so that it works.
+_MARGIN: Final = 1.25
+_SPARE: Final = Memory(50e6, 250e6)  # Libraries are still to be loaded, and threads reserve stacks and heaps.
+_WORKER_BYTES: Final = 100e6  # An interpreter with this package.
+_SHARD_COPIES: Final = 3  # A shard is in the job, in the message that brings it, and in its node.
+_FILE_COPIES: Final = 3  # Reading a data file takes about so many times its size.
+
+
+def engine_at(where: str, engine: str = "auto") -> str | None:
+    """Return the engine whose memory counts in a place, or None if its nodes are not simulated."""
+    from gossamer import native
+
+    if where != "sim":
+        return "host" if where == "host" else None
+    if engine == "auto":
+        return "native" if native.available() else "numpy"
+    return engine
+
+
+def check_experiment_fits(experiment: Experiment, engine: str) -> None:
+    """Raise ExperimentError if the nodes cannot fit, whatever their data are. Nothing large is built for this."""
+    _check(experiment, engine, _drawn_samples(experiment, 1), _drawn_samples(experiment, 4))
+
+
+def check_job_fits(job: Job, engine: str) -> None:
+    """Raise ExperimentError if the nodes do not fit beside their data, which are in memory now."""
+    samples = _samples_of(job)
+    _check(job.experiment, engine, samples, samples)
+
+
+def jobs_that_fit(experiments: Iterable[Experiment], wanted: int, say: Callable[[str], None]) -> int:
+    """Return how many processes, up to `wanted`, can simulate the largest of these experiments at once."""
+    if wanted == 1:
+        return 1
+    engine = engine_at("sim")
+    assert engine is not None
+    sizes: dict[str, int] = {}
+
+    def worker_bytes(experiment: Experiment) -> float:
+        files = experiment.data.files
+        sizes.update({file: unpacked_bytes(file) for file in files if file not in sizes})
+        need = footprint(experiment, experiment.experiment.nodes, engine, _drawn_samples(experiment, 4))
+        return _WORKER_BYTES + _MARGIN * need.resident_bytes + _FILE_COPIES * sum(sizes[file] for file in files)
+
+    each_bytes = max(map(worker_bytes, experiments), default=_WORKER_BYTES)
+    free_bytes = free_memory().resident_bytes  # `ulimit` applies to each process by itself.
+    jobs = max(1, int(min(wanted, free_bytes / each_bytes)))
+    if jobs < wanted:
+        why = f"a run may need {amount(each_bytes)} of memory, and {amount(free_bytes)} are free"
+        say(f"note: using {counted(jobs, 'job')} instead of {wanted}, because {why}")
+    return jobs
+
+
+def _drawn_samples(experiment: Experiment, feature_bytes: int) -> Samples:
+    """Return the samples whose number the experiment states."""
+    count = (experiment.data.samples_per_node or 0) + (experiment.data.common_validation or 0)
+    return Samples(each_node_bytes=_SHARD_COPIES * count * experiment.network.input.numbers * feature_bytes)
+
+
+def _samples_of(job: Job) -> Samples:
+    total = (_SHARD_COPIES - 1) * sum(x.nbytes + y.nbytes for x, y in job.shards)
+    if job.experiment.data.samples_per_node:
+        return Samples(each_node_bytes=total / len(job.shards))
+    return Samples(all_nodes_bytes=total)
+
+
+def _check(experiment: Experiment, engine: str, least: Samples, most: Samples) -> None:
+    nodes, free = experiment.experiment.nodes, free_memory()
+    need = footprint(experiment, nodes, engine, least)
+    if max(need) < SMALL_BYTES or need.fits(free):
+        return
+
+    def is_too_many(count: int) -> bool:
+        parts = zip(footprint(experiment, count, engine, most), _SPARE, strict=True)
+        return not Memory(*(_MARGIN * part + spare for part, spare in parts)).fits(free)
+
+    if need.resident_bytes / max(1, free.resident_bytes) > need.reserved_bytes / max(1, free.reserved_bytes):
+        shortage = f"{amount(need.resident_bytes)} of memory, but {amount(free.resident_bytes)} are free"
+    else:
+        shortage = f"{amount(need.reserved_bytes)} of address space, but ulimit leaves {amount(free.reserved_bytes)}"
+    other = "a smaller model, fewer samples per node or fewer links"
+    if engine == "numpy":
+        other += "; the native engine needs less"
+    if fitting := bisect_left(range(1, nodes), True, key=is_too_many):
+        fix = f"{counted(fitting, 'node', ',')} would fit; or use {other}"
+    else:
+        fix = f"not even one node would fit; use {other}"
+    what = f"simulating {counted(nodes, 'node', ',')} needs about {shortage}"
+    raise ExperimentError([Problem("", "experiment.nodes", what, fix)])

@@ -1,0 +1,190 @@
+"""Check what was read of a file, and make a data set of it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.experiment import DataSection
+from gossamer.models.dataset import Column, Dataset, HoldOut, frozen
+from gossamer.models.files.features import why_no_features, without_features
+from gossamer.models.files.findings import Findings, LabelKind, UnreadableError
+from gossamer.models.files.independent import Purpose, Rows, choose_test_rows, logs_of
+from gossamer.models.files.labels import as_word, read_labels
+from gossamer.models.files.raw import Raw
+from gossamer.models.files.scaled import scale_features
+from gossamer.models.files.targets import read_targets
+from gossamer.models.scaling import FLOAT32_MAX
+from gossamer.spec.tasks import TaskDefinition
+from gossamer.util.text import counted
+
+_CLASSES_SHOWN: Final = 10
+_PARTS: Final = {"train": False, "test": True, 0: False, 1: True, "0": False, "1": True}
+
+
+def check(
+    raw: Raw,
+    data: DataSection,
+    findings: Findings,
+    task: TaskDefinition | None = None,
+    public: HoldOut | None = None,
+    purpose: Purpose | None = None,
+    inputs: int | None = None,
+) -> Dataset:
+    """Return the data set; where anything is wrong, one of the same shape with what is wrong left out.
+
+    The last three are as in `models.files.read_noting`. With a `task`, the samples have its targets and no classes.
+    Raises: UnreadableError where nothing can be made of it.
+    """
+    count = len(raw.x)
+    if not count:
+        findings.say("has no samples", "add rows")
+        raise UnreadableError
+    for what, values in (("labels", None if task else raw.y), ("parts", raw.parts), ("groups", raw.groups)):
+        if values is not None and len(values) != count:
+            findings.say(f"has {count:,} rows of features for {len(values):,} {what}", "give the same number of both")
+    if findings and not task and len(raw.y) != count:
+        raise UnreadableError
+    is_private = public is not None
+    if is_private:
+        _refuse_dropped_rows(raw, findings)
+    raw = replace(raw, x=finite_features(raw, findings))
+    y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
+    if findings.label_kind is LabelKind.QUANTITY:  # No error should advise an output for each of its values.
+        raise UnreadableError
+    targets, target_names = read_targets(raw, task, data.files, findings) if task and raw.targets else (None, ())
+    given = _parts(raw.parts, data, findings) if raw.parts is not None and len(raw.parts) == count else None
+    groups = _groups(raw.groups, data, findings) if raw.groups is not None and len(raw.groups) == count else None
+    logs = logs_of(raw, data, groups)
+    trained = logs if given is None else np.where(given, -1, logs)
+    reasons = why_no_features(raw, trained, None if task or findings else y, findings, inputs)
+    raw = without_features(raw, reasons, findings, is_private)
+    rows = Rows(raw, data, y if targets is None else targets[:, 0], task is None, groups, logs)
+    tests = choose_test_rows(rows, given, purpose, findings, is_private)
+    raw = without_features(raw, tests.numbering, findings, is_private)
+    x, test = raw.x, tests.test
+    fitted: NDArray[Any] = _seen(test, count)
+    if public is not None and not findings:
+        fitted = public(count, test, tests.validation)
+        if not len(fitted):
+            findings.say("has too few samples to hold any out", "add rows")
+            raise UnreadableError
+    scaled = scale_features(x, raw, data, task, fitted, findings, is_private=is_private)
+    return frozen(
+        Dataset(
+            name=data.called,
+            x=scaled.x,
+            y=y,
+            classes=len(names),
+            feature_scale=scaled.scale,
+            feature_offset=scaled.offset,
+            source=", ".join(data.files),
+            licence="as its owner says",
+            test=test,
+            groups=groups,
+            class_names=names,
+            notes=tuple(dict.fromkeys(findings.notes)),
+            columns=_facts(raw, x, names, data),
+            targets=targets,
+            target_names=target_names,
+            scaling=scaled.scaling,
+            unclipped=scaled.unclipped,
+            axes=raw.axes,
+            is_log=tests.is_log,
+            before_test=tests.validation,
+            relation=tests.relation,
+            overlapping=tests.overlapping,
+            test_rows=tests.which,
+            has_inferred_classes=not (data.classes or raw.class_names or raw.classes),
+        )
+    )
+
+
+def _refuse_dropped_rows(raw: Raw, findings: Findings) -> None:
+    """Refuse to leave out a private row, which would change the split, the shards and the sampling rate."""
+    if raw.dropped:
+        rows = f"{counted(raw.dropped, 'row')} with a missing value or a label that occurs once"
+        what = f"has {rows}, which a private run cannot leave out unnoticed; the first is {raw.first_dropped}"
+        findings.say(what, "fill in a constant, correct the label, or remove such rows from the file")
+
+
+def finite_features(raw: Raw, findings: Findings) -> NDArray[Any]:
+    """Return the features with 0 where there is no finite float32, and note where that is."""
+    if (
+        raw.x.dtype == np.uint8
+        or -FLOAT32_MAX <= float(raw.x.min(initial=0)) <= float(raw.x.max(initial=0)) <= FLOAT32_MAX
+    ):
+        return raw.x
+    missing = np.isnan(raw.x)
+    infinite = np.isinf(raw.x)
+    large = ~infinite & (np.abs(raw.x) > np.float64(FLOAT32_MAX))
+    or_column = findings.remedies.or_name_features if raw.guessed and not raw.axes else ""
+    for wrong, what, mend in (
+        (missing, "no value", f"fill in or leave out these samples{or_column}"),
+        (infinite, "an infinite value", "fill in or leave out these samples"),
+        (large, "a value too large for a 32-bit float", "scale the column"),
+    ):
+        for column in np.flatnonzero(wrong.any(axis=0)).tolist():
+            findings.at(raw.columns[column], np.flatnonzero(wrong[:, column]).tolist(), what, mend)
+    return np.where(missing | infinite | large, 0.0, raw.x)
+
+
+# --- parts and groups -------------------------------------------------------------------------------------------------
+
+
+def is_test_part(value: Any) -> bool | None:
+    """Tell whether a cell of `data.split` marks a test sample. Return None if it is no valid mark."""
+    return _PARTS.get(as_word(value).lower() if isinstance(value, str | bytes) else value)
+
+
+def _parts(parts: Sequence[Any], data: DataSection, findings: Findings) -> NDArray[np.bool_]:
+    """Return which samples are held back."""
+    found = [is_test_part(value) for value in parts]
+    wrong = [row for row, part in enumerate(found) if part is None]
+    findings.at(f"split {data.split!r}", wrong, "neither 'train' nor 'test'", "write one of the two, or 0 and 1")
+    test = np.array([bool(part) for part in found])
+    if not wrong and (test.all() or not test.any()):
+        whose = f"split {data.split!r} " if data.split else ""
+        findings.say(f"{whose}has no sample to {'train' if test.all() else 'test'} with", "mark some")
+    return test
+
+
+def _groups(groups: Sequence[Any], data: DataSection, findings: Findings) -> NDArray[np.int64]:
+    """Number the groups in the order of their names; nodes have their numbers."""
+    missing = [row for row, value in enumerate(groups) if value is None or value != value]
+    findings.at(f"group {data.group!r}", missing, "no value", "give each sample a group")
+    words = ["" if value is None else as_word(value) for value in groups]
+    if data.partition == "nodes":
+        wrong = [row for row, word in enumerate(words) if not re.fullmatch(r"\d{1,5}", word) and row not in missing]
+        findings.at(f"group {data.group!r}", wrong, "not a node number", "number the nodes from 0")
+        return np.array([int(word) if word.isdecimal() else 0 for word in words], np.int64)
+    numbers = {word: number for number, word in enumerate(sorted(set(words)))}
+    return np.array([numbers[word] for word in words], np.int64)
+
+
+def _seen(test: NDArray[np.bool_] | None, count: int) -> NDArray[np.bool_]:
+    """Return which samples a scaling is computed from without privacy."""
+    return ~test if test is not None and not test.all() else np.ones(count, np.bool_)
+
+
+def _facts(raw: Raw, x: NDArray[Any], classes: Sequence[str], data: DataSection) -> tuple[Column, ...]:
+    """Tell of each column how it was read."""
+    low, high = x.min(axis=0).tolist(), x.max(axis=0).tolist()
+    features = [
+        Column(name.removeprefix("column "), "numbers", f"{a:g} to {b:g}", "feature")
+        for name, a, b in zip(raw.columns, low, high, strict=True)
+    ]
+    shown = ", ".join(classes[:_CLASSES_SHOWN]) + (f", ... ({len(classes)})" if len(classes) > _CLASSES_SHOWN else "")
+    labels = [Column(repr(data.label or "label"), "classes", shown, "label")] if len(raw.y) else []
+    labels += [
+        Column(repr(name), "numbers", f"{y.min():g} to {y.max():g}", "target") for name, y in raw.targets.items()
+    ]
+    others = [Column(repr(data.split), "", "", "split")] if raw.parts is not None and data.split else []
+    others += [Column(repr(data.group), "", "", "group")] if raw.groups is not None and not data.is_by_file else []
+    others += [Column(repr(data.specimen), "", "", "specimen")] if data.specimen not in (None, data.group) else []
+    return (*features, *labels, *others, *(Column(repr(name), "", "", f"left out: {why}") for name, why in raw.left))

@@ -1,0 +1,142 @@
+"""Number the classes of labels that are whole numbers, from wherever they begin, or words."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from functools import lru_cache
+from itertools import compress
+from typing import Any, Final
+from unicodedata import normalize
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossamer.experiment import DataSection
+from gossamer.models.files.findings import Findings
+from gossamer.models.files.raw import Raw
+
+CLASSES_MAX: Final = 256  # a label is a byte
+CLASS_MIN: Final = 2  # a sample to learn from and one to test with
+_STRAY_SHARE: Final = 0.025
+_NAMED: Final = 8
+SINGLES_MAX: Final = 8  # More numbers that occur only once are measured values.
+_WHOLE: Final = re.compile(r"([+-]?\d{1,9})(?:[.,]0*)?", re.ASCII)
+_EXPONENTIAL: Final = re.compile(r"[+-]?\d\.\d+[eE][+-]\d+", re.ASCII)
+_NUMBER: Final = re.compile(r"[+-]?\d*[.,]?\d+(?:[eE][+-]?\d+)?", re.ASCII)
+
+
+def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArray[np.uint8], tuple[str, ...]]:
+    """Return labels [n] and the names of the classes, in order; note whatever is no label."""
+    column = f"label {data.label!r}" if data.label is not None else "label"
+    stated = data.classes or raw.class_names
+    read = as_word if stated else _plain
+    read = lru_cache(CLASSES_MAX, typed=True)(read)
+    values = [None if value is None or value != value else read(value) for value in raw.y]
+    findings.at(column, _rows(values, {None}), "no value", "fill in or leave out these samples")
+    held = {value for value in values if value is not None}
+    names: Sequence[int | str]
+    if raw.classes is not None:
+        names = range(raw.classes)  # the format says which there are
+        if wrong := held - set(names):
+            what = f"allowed 0 .. {raw.classes - 1}; did you name the right column?"
+            findings.say(f"has a label {max(wrong, key=str)}", what)
+    elif stated:
+        names = [as_word(name) for name in stated]
+        findings.at(column, _rows(values, held - set(names)), "none of data.classes", f"it names {_shown(names)}")
+    else:
+        names = _ordered(held, column, values, findings)
+    places = {name: place for place, name in enumerate(names[:CLASSES_MAX])}
+    if held and held <= places.keys():
+        _check_counts([places[value] for value in values if value is not None], names, data, findings)
+    y = np.array([0 if value is None else places.get(value, 0) for value in values], np.uint8)
+    return y, tuple(map(str, names))
+
+
+def as_word(value: Any) -> str:
+    """Return a label, part or group as text, however its letters are put together."""
+    word = value.decode("utf-8", "replace") if isinstance(value, bytes) else str(value)
+    return normalize("NFKC", word.strip())
+
+
+def _plain(value: Any) -> int | str:
+    """Return a label as a whole number if it is one (3, 3.0, "3", or "3.0e+00" as numpy saves it), else as a word."""
+    if isinstance(value, str | bytes):
+        word = as_word(value)
+        found = _WHOLE.fullmatch(str(float(word)) if _EXPONENTIAL.fullmatch(word) else word)
+        return int(found[1]) if found else word
+    try:
+        return int(value) if value == int(value) else str(value)
+    except TypeError, ValueError, OverflowError:
+        return str(value)
+
+
+def label_numbers(labels: Sequence[Any]) -> NDArray[np.float64]:
+    """Return the labels [n] as numbers, with NaN for words and missing values."""
+    words = {value: str(_plain(value)) for value in set(labels)}
+    numbers = {value: float(word.replace(",", ".")) for value, word in words.items() if _NUMBER.fullmatch(word)}
+    return np.array([numbers.get(value, np.nan) for value in labels], np.float64)
+
+
+def stray_rows(labels: Sequence[Any], is_complete: NDArray[np.bool_]) -> list[int]:
+    """Return the complete rows whose label no other has, if they are so few that they look like slips."""
+    plain = {value: _plain(value) for value in set(compress(labels, is_complete))}
+    counts = Counter(plain[value] for value in compress(labels, is_complete))
+    single = {label for label, count in counts.items() if count < CLASS_MIN}
+    is_measured = len(single) > SINGLES_MAX and all(_NUMBER.fullmatch(str(label)) for label in single)
+    if is_measured or not 0 < len(single) <= _STRAY_SHARE * counts.total() or len(counts) - len(single) < 2:
+        return []
+    return [row for row in np.flatnonzero(is_complete).tolist() if plain[labels[row]] in single]
+
+
+def _ordered(held: set[int | str], column: str, values: Sequence[Any], findings: Findings) -> list[Any]:
+    """Return the classes: whole numbers by size, words by their letters."""
+    words = sorted(value for value in held if isinstance(value, str))
+    remedies = findings.remedies
+    fractions = {word for word in words if _NUMBER.fullmatch(word)}
+    if fractions:
+        mend = f"a label is a class: name its column {remedies.label_place}, or {remedies.for_fractional_labels}"
+        findings.at(column, _rows(values, fractions), "no whole number", mend)
+        return sorted(value for value in held if isinstance(value, int)) + [w for w in words if w not in fractions]
+    if len(held) > CLASSES_MAX:
+        mend = f"allowed {CLASSES_MAX}; did you name the right column {remedies.label_place}?"
+        mend += "" if words else remedies.for_many_labels
+        findings.say(f"{column} has {len(held):,} different values", mend)
+    alike: dict[str, str] = {}
+    for word in words:
+        other = alike.setdefault(" ".join(word.casefold().split()), word)
+        if other != word:
+            findings.say(f"{column} has {other!r} and {word!r}", f"spell them consistently{remedies.or_name_classes}")
+    return [*sorted(value for value in held if isinstance(value, int)), *words]
+
+
+def _rows(values: Sequence[Any], wanted: set[Any]) -> list[int]:
+    return [row for row, value in enumerate(values) if value in wanted] if wanted else []
+
+
+def _check_counts(y: Sequence[int], names: Sequence[Any], data: DataSection, findings: Findings) -> None:
+    """Note what is wrong with the classes as a whole."""
+    counts = np.bincount(y, minlength=len(names)).tolist()
+    absent = [name for name, count in zip(names, counts, strict=True) if not count]
+    if sum(map(bool, counts)) < 2:
+        findings.say("all samples have the same label: there is nothing to learn", "add samples of another class")
+    elif absent and data.classes is not None:
+        findings.say(f"has no sample of class {_shown(absent)}", "take it out of data.classes")
+    few = [name for name, count in zip(names, counts, strict=True) if 0 < count < CLASS_MIN]
+    are_numbers = all(_NUMBER.fullmatch(str(name)) for name in few)
+    if len(few) > SINGLES_MAX and are_numbers:
+        what = (
+            f"has {sum(map(bool, counts)):,} different labels, {len(few):,} of them only once, "
+            "so they look like measured values"
+        )
+        findings.say(what, f"{findings.remedies.for_rare_labels}, or group the values into a few classes")
+    elif few:
+        which = f"class {few[0]!r}" if len(few) == 1 else f"each of the classes {_shown(few)}"
+        mend = f"give each class {CLASS_MIN} or more, or leave it out"
+        mend += f".{findings.remedies.for_many_labels}" if are_numbers and findings.remedies.for_many_labels else ""
+        findings.say(f"has 1 sample of {which}: too few to learn from and to test with", mend)
+
+
+def _shown(names: Sequence[Any]) -> str:
+    return ", ".join(map(repr, names[:_NAMED])) + (", ..." if len(names) > _NAMED else "")
