@@ -28,10 +28,12 @@ class ScoredFleet(Protocol):
     """A fleet that was run with traces."""
 
     @property
-    def fleet(self) -> Fleet: ...
+    def fleet(self) -> Fleet:
+        """The configuration with which the boards ran."""
 
     @property
-    def scores(self) -> Sequence[Score]: ...
+    def scores(self) -> Sequence[Score]:
+        """What each board did and answered."""
 
 
 @python_spelling

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, override
 
 import typer
 
@@ -97,6 +97,7 @@ class Commands(typer.core.TyperGroup):
             for parameter in command.params:
                 _hide_type(parameter)
 
+    @override
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         command = super().get_command(ctx, cmd_name)
         if command is not None and command.help:

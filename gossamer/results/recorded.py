@@ -552,6 +552,7 @@ def _is_row(line: bytes, round_: int, node: int) -> bool:
 
 
 def read_info(folder: Path) -> dict[str, Any]:
+    """Read a run's record, and check its format and required fields. Raises RunError."""
     path = folder / RUN
     try:
         info = json.loads(path.read_text("utf-8"))

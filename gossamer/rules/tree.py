@@ -38,16 +38,22 @@ class Piece:
 
 @dataclass(eq=False, repr=False)
 class Expr(Piece):
+    """A piece that has a value, whose `type` is one of the names above."""
+
     type: str
 
 
 @dataclass(eq=False, repr=False)
 class Literal(Expr):
+    """A number or boolean that is known when the class is read."""
+
     value: Any  # int, bool, or a float that binary32 holds
 
 
 @dataclass(eq=False, repr=False)
 class Local(Expr):
+    """A local variable or an argument of a method."""
+
     name: str
 
 
@@ -104,18 +110,24 @@ class Length(Expr):
 
 @dataclass(eq=False, repr=False)
 class Element(Expr):
+    """One value of an array, selected by its index."""
+
     array: Array
     index: Expr
 
 
 @dataclass(eq=False, repr=False)
 class Unary(Expr):
+    """An operator with one operand."""
+
     op: str  # "-", "~", "not"
     value: Expr
 
 
 @dataclass(eq=False, repr=False)
 class Binary(Expr):
+    """An arithmetic or bitwise operator with two operands."""
+
     op: str  # + - * / // % & | ^ << >>
     left: Expr
     right: Expr
@@ -128,6 +140,8 @@ class Wrapping(Binary):
 
 @dataclass(eq=False, repr=False)
 class Compare(Expr):
+    """A comparison of two values."""
+
     op: str  # < <= > >= == !=
     left: Expr
     right: Expr
@@ -135,12 +149,16 @@ class Compare(Expr):
 
 @dataclass(eq=False, repr=False)
 class Logic(Expr):
+    """An `and` or `or`, which evaluates only as many values as it needs."""
+
     op: str  # "and", "or"
     values: tuple[Expr, ...]
 
 
 @dataclass(eq=False, repr=False)
 class Choice(Expr):
+    """A conditional expression: `then if test else other`."""
+
     test: Expr
     then: Expr
     other: Expr
@@ -148,6 +166,8 @@ class Choice(Expr):
 
 @dataclass(eq=False, repr=False)
 class Convert(Expr):
+    """A value that is converted to this piece's type."""
+
     value: Expr
 
 
@@ -177,17 +197,23 @@ class Helper(Expr):
 
 @dataclass(eq=False, repr=False)
 class Assign(Piece):
+    """A statement that stores one value."""
+
     target: Expr  # Local, Fact, Field or Element
     value: Expr
 
 
 @dataclass(eq=False, repr=False)
 class Do(Piece):
+    """A call that stands as a statement, so that its result is dropped."""
+
     call: Expr
 
 
 @dataclass(eq=False, repr=False)
 class If(Piece):
+    """A conditional statement; `other` is its `else` branch."""
+
     test: Expr
     then: tuple[Piece, ...]
     other: tuple[Piece, ...]
@@ -195,12 +221,16 @@ class If(Piece):
 
 @dataclass(eq=False, repr=False)
 class While(Piece):
+    """A loop that tests its condition before each pass."""
+
     test: Expr
     body: tuple[Piece, ...]
 
 
 @dataclass(eq=False, repr=False)
 class For(Piece):
+    """A loop whose variable counts from `first` to just below `end`."""
+
     name: str
     first: Expr
     end: Expr
@@ -209,21 +239,25 @@ class For(Piece):
 
 @dataclass(eq=False, repr=False)
 class Return(Piece):
+    """The end of a method, with its result if it has one."""
+
     value: Expr | None
 
 
 @dataclass(eq=False, repr=False)
 class Break(Piece):
-    pass
+    """A jump out of the innermost loop."""
 
 
 @dataclass(eq=False, repr=False)
 class Continue(Piece):
-    pass
+    """A jump to the next pass of the innermost loop."""
 
 
 @dataclass(eq=False, repr=False)
 class Method(Piece):
+    """The definition of a method; `result` is the type that it returns."""
+
     name: str
     result: str
     arguments: tuple[tuple[str, str], ...]  # name and type

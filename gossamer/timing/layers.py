@@ -132,6 +132,7 @@ def _perceptron_forward(model: Model, samples: int, features: FeatureType) -> Wo
 
 
 def perceptron_backward(model: Model, samples: int, features: FeatureType) -> Work:
+    """Count the gradients of a whole batch, which a perceptron computes as matrix products."""
     work = Work({f"input.row_{features.name.lower()}": samples * model.input.numbers})
     for number, layer in enumerate(model.layers):
         fan_in = model.shapes[number].numbers
@@ -163,18 +164,22 @@ class LayerWork:
 
     @property
     def layer(self) -> Layer:
+        """The layer whose work is counted."""
         return self.model.layers[self.number]
 
     @property
     def size(self) -> Shape:
+        """The shape of the layer's input."""
         return self.model.shapes[self.number]
 
     @property
     def out(self) -> Shape:
+        """The shape of the layer's output."""
         return self.model.shapes[self.number + 1]
 
     @property
     def depthwise(self) -> bool:
+        """Whether the layer is a convolution with one filter per channel, which has a kernel of its own."""
         return self.layer.kind is LayerKind.CONV and self.layer.groups == self.size.channels == self.layer.outputs
 
     @property
@@ -186,6 +191,7 @@ class LayerWork:
         return self.layer.kernel == stride and covered and not added
 
     def forward(self) -> Work:
+        """Count from the layer's input to its output, without a fused ReLU."""
         layer, size, out = self.layer, self.size, self.out
         match layer.kind:
             case LayerKind.DENSE:
@@ -210,6 +216,7 @@ class LayerWork:
                 return Work()
 
     def backward(self, below: bool) -> Work:
+        """Count the gradient of the parameters, unless they are frozen, and with `below` that of the input."""
         layer, size = self.layer, self.size
         learns = not layer.frozen
         work = Work()

@@ -438,6 +438,7 @@ def extra_names(found: Iterable[tuple[Trial, Outcome]]) -> list[str]:
 
 
 def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
+    """Format a table whose header is the keys of its first row."""
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow(rows[0])

@@ -12,6 +12,7 @@ class Detail(str):
     brief: str
 
     def __new__(cls, text: str, brief: str = "") -> Self:
+        """Attach the short form to the line."""
         line = super().__new__(cls, text)
         line.brief = brief
         return line

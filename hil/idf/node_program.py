@@ -74,6 +74,7 @@ class NodeVariant:
 
 
 def users_options() -> list[bytes]:
+    """Read the sdkconfig files that the user names in SDKCONFIG_DEFAULTS. Raises RunError."""
     try:
         return [Path(name).read_bytes() for name in os.environ.get(_OPTIONS_VARIABLE, "").split(";") if name]
     except OSError as error:

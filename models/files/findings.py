@@ -21,6 +21,7 @@ class LeftOut(str):
     shown: str
 
     def __new__(cls, text: str, column: str = "", shown: str = "") -> Self:
+        """Attach the column to the note. `shown` defaults to the column's name."""
         note = super().__new__(cls, text)
         note.column = column
         note.shown = shown or column

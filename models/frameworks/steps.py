@@ -214,6 +214,7 @@ def pair(value: Any, axes: int = 2, height: int = 1) -> list[int]:
 
 
 def require(held: Mapping[str, tuple[Any, Any]]) -> None:
+    """Raise UnsupportedLayerError for the first setting whose pair (actual, required) differs."""
     for what, (value, needed) in held.items():
         if value != needed:
             raise UnsupportedLayerError(f"has {what} = {value!r}, but nodes require {needed!r}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import operator
 import threading
-from typing import Any
+from typing import Any, override
 
 import torch
 
@@ -29,13 +29,16 @@ class Tracer(torch.fx.Tracer):  # type: ignore[misc]
         super().__init__()
         self._thread = threading.current_thread()
 
+    @override
     def call_module(self, module: Any, forward: Any, args: Any, kwargs: Any) -> Any:
         if threading.current_thread() is not self._thread:
             return forward(*args, **kwargs)
         return super().call_module(module, forward, args, kwargs)
 
+    @override
     def getattr(self, name: str, value: Any, cache: Any) -> Any:
         return super().getattr(name, value, cache) if threading.current_thread() is self._thread else value
 
+    @override
     def proxy(self, node: Any) -> Any:
         return _Proxy(node, self)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import Any, Final
+from typing import Any, Final, override
 
 import typer
 
@@ -20,6 +20,7 @@ _PURPOSES: Final = {
 class RunCommand(typer.core.TyperCommand):
     """Print each option under the heading that `_PURPOSES` gives it, or else among the first ones."""
 
+    @override
     def format_options(self, ctx: Any, formatter: Any) -> None:
         heading_of = {flag: heading for heading, flags in _PURPOSES.items() for flag in flags.split()}
         rows = defaultdict(list)

@@ -171,6 +171,8 @@ def load_foreign_fleet(path: Path) -> Fleet:
 
 
 class FleetLoader(OtherLoader):
+    """Read and check a fleet file, and collect all its problems before raising."""
+
     own = {
         "fleet": FleetSection,
         "model": FleetModel,
@@ -192,6 +194,7 @@ class FleetLoader(OtherLoader):
     }
 
     def load(self, overrides: Sequence[str], known: Mapping[str, Any] | None = None) -> Fleet:
+        """Apply defaults and overrides; see `load_stored_fleet` for `known`. Raises ExperimentError."""
         tables: dict[str, Any] = dict(self._read())
         if "experiment" in tables and "fleet" not in tables:
             mend = "give it to `gossamer run`"

@@ -83,6 +83,7 @@ def stream_features(front: FrontSection, samples: NDArray[np.int16]) -> F32:
 
 
 def runnable_front(front: FrontSection) -> FrontEnd:
+    """Return a front end that can run on the PC. Its backbone, if it has one, is compiled for that."""
     if front.file is None:
         return front.definition
     from gossamer.fleet.image.backbone import runnable

@@ -116,9 +116,11 @@ class TraceReader:
 
     @property
     def channel_names(self) -> tuple[str, ...]:
+        """The order of the channels; empty until a file with named columns has been read."""
         return () if self._reference is None else tuple(column.name for column in self._reference.channels)
 
     def listing(self, folder: Path) -> Listing:
+        """Find the recordings in a folder, or take a single export, as the files that `read` may be given."""
         if self._wanted.is_slow and folder.is_file():  # an export, as it was downloaded
             self._folder, self._spare = folder.parent, set()
             return Listing([folder])
@@ -190,11 +192,13 @@ class TraceReader:
             self.notes.append((path, f"{what}; if the units differ, convert the files to one unit"))
 
     def warn(self, say: Say) -> None:
+        """Print the notes that have been collected since the last call, each once."""
         say_once(self.notes, say)
         self.notes.clear()
 
 
 def to_stderr(text: str) -> None:
+    """Print a note where it does not mix with the output of a command."""
     print(text, file=sys.stderr)
 
 

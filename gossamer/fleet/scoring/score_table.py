@@ -116,10 +116,12 @@ def _boards(scores: Sequence[Score], is_meant: Callable[[Score], bool]) -> str:
 
 
 def share_text(part: int | None, whole: int) -> str:
+    """Format a fraction as a percentage, or as a dash if it is unknown or nothing was counted."""
     return f"{part / whole:.1%}" if whole and part is not None else "-"
 
 
 def count_text(part: int, whole: int) -> str:
+    """Format a fraction as "3 of 5", or as a dash if nothing was counted."""
     return f"{part} of {whole}" if whole else "-"
 
 
@@ -175,6 +177,7 @@ def _of_faults(cell: Callable[[Faults], str]) -> Callable[[Score], str]:
 
 
 def unit_of(fleet: Fleet) -> str:
+    """Return the plural noun for the fleet's samples: rows, pictures or windows."""
     if fleet.own.features:
         return "rows"
     return "pictures" if fleet.own.front.picture else "windows"

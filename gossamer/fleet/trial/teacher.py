@@ -66,6 +66,7 @@ class ModelTeacher:
         (self._model,) = host.build([program])
 
     def __call__(self, features: NDArray[np.uint8]) -> _F64:
+        """Rescale the features from the fleet's scaling to the model's, and run the model from a cleared state."""
         (mean, gain), (own_mean, own_gain) = self._scaling, self._own_scaling
         values = (features - 128.0) / gain + mean
         self._model.forget()

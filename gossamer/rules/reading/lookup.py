@@ -15,7 +15,7 @@ from gossamer.rules.tree import Expr
 
 
 class Nothing:
-    pass
+    """The type of `NOTHING`, which stands for a missing value where None is a valid one."""
 
 
 NOTHING: Final = Nothing()
@@ -61,15 +61,18 @@ def way_of(ways: Sequence[tuple[str, ...]], arguments: Sequence[Expr]) -> tuple[
 
 
 def text_of(at: ast.AST) -> str:
+    """Return the source of a node for a message, in normalized layout."""
     return ast.unparse(at)
 
 
 def suggest(name: str, known: Sequence[str], otherwise: str) -> str:
+    """Return a "did you mean" hint with the closest known name, or `otherwise` if none is close."""
     close = get_close_matches(name, known, 1, 0.65)
     return f"did you mean `{close[0]}`?" if close else otherwise
 
 
 def keyword(n: ast.AST) -> str:
+    """Name a statement or operator as its author would, for a message that refuses it."""
     names: dict[type[ast.AST], str] = {
         ast.FunctionDef: "def", ast.ClassDef: "class", ast.AsyncFunctionDef: "async", ast.ImportFrom: "import",
         ast.Try: "try", ast.With: "with", ast.Delete: "del", ast.NotIn: "not in", ast.IsNot: "is not",
@@ -79,6 +82,7 @@ def keyword(n: ast.AST) -> str:
 
 
 def kind_of(n: ast.AST) -> str:
+    """Name the kind of an expression, such as "dicts", for a message that refuses it."""
     names: dict[type[ast.AST], str] = {
         ast.Constant: "texts", ast.JoinedStr: "texts", ast.Dict: "dicts", ast.DictComp: "dicts", ast.Set: "sets",
         ast.SetComp: "sets", ast.Lambda: "lambdas", ast.NamedExpr: "assignments within expressions",
