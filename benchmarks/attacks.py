@@ -21,9 +21,10 @@ from typing import Any, Final
 import numpy as np
 from rivals.gossamer_run import measure
 
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import dump, load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 
 # Nodes, liars, layers and rounds.
 SIZES: Final = (
@@ -73,7 +74,7 @@ def job_of(folder: Path, nodes: int, layers: list[int], rounds: int, defence: st
         "faults": faults,
     }
     (folder / "work.toml").write_text(dump(tables), "utf-8")
-    return models.prepare(load_experiment(folder / "work.toml"))
+    return prepare(load_experiment(folder / "work.toml"))
 
 
 def export(job: Job, file: Path) -> np.ndarray:

@@ -12,10 +12,10 @@ from typing import Any
 
 import numpy as np
 
-from gossamer import models
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.nn import Model
 from gossamer.timing.calibration import BASE, HELD_OUT
 
@@ -150,7 +150,7 @@ def fitted_cases(folder: Path, count: int) -> Iterator[Job]:
                 continue
             if _products(experiment.network) * experiment.train.batch <= PRODUCTS_MAX:
                 break
-        yield models.prepare(experiment)
+        yield prepare(experiment)
 
 
 def _products(model: Model) -> int:
@@ -203,7 +203,7 @@ def held_out_cases(folder: Path) -> Iterator[tuple[str, Job]]:
     """Yield experiments that fit nothing, with their names."""
 
     def job(file: Path, *options: str) -> Job:
-        return models.prepare(load_experiment(file, options))
+        return prepare(load_experiment(file, options))
 
     for name, options in HELD_OUT.items():
         yield name, job(BASE, *options, "data.test_max=40")

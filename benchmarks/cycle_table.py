@@ -17,9 +17,9 @@ from pathlib import Path
 import numpy as np
 from cycle_cases import fitted_cases, held_out_cases
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.timing import Sample, Table, Work, nonnegative_least_squares
 from gossamer.timing.tuned import CYCLE_TABLES, NEWEST_TABLE, board_costs, board_table
 from gossamer.twin_emu.cycles.training import time_training
@@ -72,7 +72,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         if given.fit:
             write_table(fitted_cases(Path(scratch), CASES))
-        named = [(path.stem, models.prepare(load_experiment(path))) for path in given.experiments]
+        named = [(path.stem, prepare(load_experiment(path))) for path in given.experiments]
         print("| experiment | local steps | test | local steps by table 1 |\n|---|---|---|---|")
         for name, job in named or held_out_cases(Path(scratch)):
             train, test = cycles_of(job)

@@ -20,9 +20,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from gossamer import models
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.twin_emu import EmuPlace
 
 EXPERIMENT = Path(__file__).parents[1] / "examples" / "digits_gist.toml"
@@ -40,7 +40,7 @@ def processor_s(place: EmuPlace) -> float:
 
 def instructions() -> float:
     """Count what a node's round takes, mean over nodes and rounds but the first."""
-    job = models.prepare(load_experiment(EXPERIMENT, ["experiment.nodes=6", "experiment.rounds=3"]))
+    job = prepare(load_experiment(EXPERIMENT, ["experiment.nodes=6", "experiment.rounds=3"]))
     with tempfile.TemporaryDirectory() as folder, EmuPlace(job, Path(folder), counted=True) as place:
         place.start(0)
         rounds = [place.round(number) for number in range(3)]
@@ -50,7 +50,7 @@ def instructions() -> float:
 def measure(nodes: int, rounds: int, backend: str) -> dict[str, float]:
     """Start so many nodes, run rounds, and let them wait."""
     overrides = [f"experiment.nodes={nodes}", f"experiment.rounds={rounds}", f"emu.backend={backend}"]
-    job = models.prepare(load_experiment(EXPERIMENT, overrides))
+    job = prepare(load_experiment(EXPERIMENT, overrides))
     with tempfile.TemporaryDirectory() as folder, EmuPlace(job, Path(folder)) as place:
         begun_s = time.perf_counter()
         place.start(0)
@@ -82,7 +82,7 @@ class UartPlace(EmuPlace):
 
 def compare_lines(experiment: str, overrides: list[str], rounds: int) -> None:
     """Print the processor time that a node takes to start and for a round, over each kind of line."""
-    job = models.prepare(load_experiment(Path(experiment), overrides))
+    job = prepare(load_experiment(Path(experiment), overrides))
     nodes = job.experiment.experiment.nodes
     for name, kind in (("Ethernet", EmuPlace), ("UART", UartPlace)):
         with tempfile.TemporaryDirectory() as folder, kind(job, Path(folder)) as place:

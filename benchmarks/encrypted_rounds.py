@@ -29,7 +29,7 @@ SKIPPED_ROUNDS = 5
 WORKER = """
 import sys, time
 from pathlib import Path
-from gossamer import models
+from gossamer.preparing import prepare
 from gossamer.experiment import load_experiment
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.twin_sim.host import HostPlace
@@ -39,7 +39,7 @@ class Place(HostPlace):
         self._route = job.experiment.emu
         return RoutedPlace.carry(self, lines)
 
-job = models.prepare(load_experiment(Path(sys.argv[1]), sys.argv[3:]))
+job = prepare(load_experiment(Path(sys.argv[1]), sys.argv[3:]))
 with Place(job, Path(sys.argv[2])) as place:
     for number, _ in enumerate(sys.stdin, place.start(0)):
         wall_s, cpu_s = time.perf_counter(), time.process_time()

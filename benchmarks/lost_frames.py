@@ -16,8 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from statistics import mean
 
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.twin_sim.native_nodes import node_parts
 
 DIGITS = Path(__file__).parent / "lost_frames"
@@ -39,7 +40,7 @@ def measure(file: Path, seed: int, frames: str, loss: float) -> Result:
     """Run an experiment, and test its nodes after the last round only."""
     options = [f"experiment.seed={seed}", f"policy.frames={frames}", f"link.loss={loss}"]
     rounds = load_experiment(file, options).experiment.rounds
-    job = models.prepare(load_experiment(file, [*options, f"experiment.eval_every={rounds}"]))
+    job = prepare(load_experiment(file, [*options, f"experiment.eval_every={rounds}"]))
     with tempfile.TemporaryDirectory() as folder, twin_sim.open_place(job, "sim", "native", Path(folder), 1) as place:
         place.start(0)
         began = time.process_time()

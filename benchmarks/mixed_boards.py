@@ -28,6 +28,7 @@ from gossamer.fleet.config.fleet import load_fleet
 from gossamer.fleet.image.image import build_fleet_image
 from gossamer.fleet.image.memory import board_sizes
 from gossamer.native.plan import memory_plan
+from gossamer.preparing import prepare
 
 Samples = tuple[NDArray[Any], NDArray[Any]]
 Tables = dict[str, Any]
@@ -125,7 +126,7 @@ def node_bytes(model: Tables, batch: int, mtu_bytes: int = 1024, **group: Any) -
         "boards": [{"module": "n16r8", **group}],
     }
     with written(as_files(tables, None)) as (path, _):
-        plan = memory_plan(models.prepare(load_experiment(path)).image, 0)
+        plan = memory_plan(prepare(load_experiment(path)).image, 0)
     return sum(plan.values()) - plan["shard"]
 
 

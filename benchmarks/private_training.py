@@ -15,9 +15,10 @@ from typing import Any
 
 import numpy as np
 
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 
 EXPERIMENT = Path(__file__).parents[1] / "studies/tinygist/private.toml"
 SAMPLES = 6000
@@ -94,7 +95,7 @@ def main() -> None:
         results = []
         for seed in SEEDS:
             options = ONE_NODE | {"experiment.seed": seed, "train.dp_epsilon": epsilon}
-            job = models.prepare(load_experiment(EXPERIMENT, [f"{key}={value}" for key, value in options.items()]))
+            job = prepare(load_experiment(EXPERIMENT, [f"{key}={value}" for key, value in options.items()]))
             results.append((*ours(job), *theirs(job, seed)))
         accuracy, spent, their_accuracy, their_spent = map(fmean, zip(*results, strict=True))
         assert job.privacy is not None

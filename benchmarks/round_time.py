@@ -16,9 +16,10 @@ from typing import Final
 
 import numpy as np
 
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 
 _MEASURED_S: Final = 2.0
 _ROUNDS_MAX: Final = 10
@@ -39,7 +40,7 @@ def round_times_s(job: Job) -> list[float]:
 def main() -> None:
     """Print the time."""
     file, *changes = sys.argv[1:] or [str(Path(__file__).with_name("simulation.toml"))]
-    job = models.prepare(load_experiment(Path(file), changes))
+    job = prepare(load_experiment(Path(file), changes))
     turns = [round_times_s(job)]
     while np.sum(turns) < _MEASURED_S:
         turns.append(round_times_s(job))

@@ -23,8 +23,8 @@ from unittest import mock
 
 import numpy as np
 
-from gossamer import models
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.local import batch_positions
 from gossamer.trials import load_study
 
@@ -116,7 +116,7 @@ def main() -> None:
         return
     sys.path.insert(0, str(given.checkout))
     trials = load_study(STUDIES / "two_castles.toml").trials
-    job = models.prepare(next(trial for trial in trials if trial.seed == given.seed).experiment)
+    job = prepare(next(trial for trial in trials if trial.seed == given.seed).experiment)
     print("| situation | defence | ours, % | theirs, % |\n|---|---|---|---|")
     gaps = []
     for row in csv.DictReader((STUDIES / "results/two_castles/table.csv").read_text("utf-8").splitlines()):

@@ -21,9 +21,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.place import Row, tell_nobody
+from gossamer.preparing import prepare
 from gossamer.runs.places import open_place
 
 STARTER = Path(__file__).parents[1] / "examples" / "start" / "digits" / "experiment.toml"
@@ -46,7 +46,7 @@ class Measured(NamedTuple):
 
 def measure(where: str, *overrides: str) -> Measured:
     """Run the starter in a place."""
-    job = models.prepare(load_experiment(STARTER, overrides))
+    job = prepare(load_experiment(STARTER, overrides))
     with tempfile.TemporaryDirectory() as folder:
         opened = open_place(job, where, "native", Path(folder), tell_nobody)  # This builds the program.
         began_s, before_s = time.perf_counter(), sum(os.times()[:4])

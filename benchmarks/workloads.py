@@ -22,6 +22,7 @@ import numpy as np
 from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 
 Options = Mapping[str, Any]
 Layers = Sequence[Options]
@@ -94,7 +95,7 @@ class Work:
 
     def job(self, *overrides: str) -> Job:
         """Return what the simulator runs."""
-        return models.prepare(load_experiment(EXPERIMENT, [*self.overrides(), *overrides]))
+        return prepare(load_experiment(EXPERIMENT, [*self.overrides(), *overrides]))
 
 
 def as_toml(value: Any) -> str:

@@ -61,7 +61,7 @@ def _is_library(folder: Path) -> bool:
 
 
 def _write_for(experiment: Path, folder: Path) -> None:
-    from gossamer.models import prepare
+    from gossamer.preparing import prepare
 
     job = prepare(load_experiment(experiment))
     write_library(folder, rules_text(job), job.experiment.network.layers_room)

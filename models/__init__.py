@@ -1,7 +1,7 @@
-"""Load data sets, deal them to the nodes and put together what a run needs."""
+"""Load data sets, and deal them to the nodes."""
 
 from gossamer.models.data import DATA_SETS, load
 from gossamer.models.dataset import Column, Dataset
-from gossamer.models.prepare import Dealt, deal, file_problems, prepare
+from gossamer.models.prepare import Dealt, deal, file_problems
 
-__all__ = ["DATA_SETS", "Column", "Dataset", "Dealt", "deal", "file_problems", "load", "prepare"]
+__all__ = ["DATA_SETS", "Column", "Dataset", "Dealt", "deal", "file_problems", "load"]

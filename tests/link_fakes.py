@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.constants import (
     COORDINATOR,
     METRIC_WORDS,
@@ -58,7 +58,7 @@ def small_job(
         tables[name] = {**tables.get(name, {}), **values}
     path = folder / "small.toml"
     path.write_text(to_toml(tables))
-    return models.prepare(load_experiment(path))
+    return prepare(load_experiment(path))
 
 
 @dataclass

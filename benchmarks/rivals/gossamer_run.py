@@ -16,9 +16,10 @@ from pathlib import Path
 from typing import Any
 
 import gossamer
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 
 
 def measure(job: Job, engine: str, threads: int | None = None) -> dict[str, Any]:
@@ -56,7 +57,7 @@ def main() -> None:
     """Answer the requests, on one thread."""
     for line in sys.stdin:
         request = json.loads(line)
-        job = models.prepare(load_experiment(request["experiment"], request["overrides"]))
+        job = prepare(load_experiment(request["experiment"], request["overrides"]))
         print(json.dumps(measure(job, request["engine"], threads=1)), flush=True)
 
 

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer import models
+from gossamer import preparing
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import as_toml_line, load_experiment
 from gossamer.models.first_weights import looks_new
@@ -43,7 +43,7 @@ class Naming:
 def name_outputs(path: Path, overrides: Sequence[str]) -> Naming:
     """Match an experiment's classes to its model's outputs. Raises ExperimentError if a trained model leaves doubt."""
     try:
-        job = models.prepare(load_experiment(path, overrides))
+        job = preparing.prepare(load_experiment(path, overrides))
     except ExperimentError:
         return Naming()  # Running the experiment reports this, with whatever else is wrong.
     names, network = job.interface().classes, job.experiment.network

@@ -18,8 +18,9 @@ from gossamer.experiment.trained_scaling import TrainedScaling
 from gossamer.job import Job
 from gossamer.models.first_weights import looks_new, probing_samples, pytorch_limit
 from gossamer.models.inference import Inference
-from gossamer.models.prepare import deal, job_of
+from gossamer.models.prepare import deal
 from gossamer.models.rescaling import is_scaled, unscaled_targets
+from gossamer.preparing import job_of
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32, Model
 from gossamer.util.interface import Interface

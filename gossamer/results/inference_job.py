@@ -7,8 +7,8 @@ import numpy as np
 from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.models.inference import Inference
-from gossamer.models.kept import kept_job
 from gossamer.results.corrections import Correction, named
+from gossamer.results.kept import kept_job
 from gossamer.results.recorded import MODEL, Recorded, corrections_of
 from gossamer.spec.nn import F32
 

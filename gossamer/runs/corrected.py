@@ -41,7 +41,7 @@ def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place
 
 def _has_same_samples(run: Run) -> bool:
     """Tell whether a run's data still give the samples that it began with."""
-    from gossamer.models.kept import has_kept_samples
+    from gossamer.results.kept import has_kept_samples
 
     with suppress(GossamerError):
         return has_kept_samples(run.folder / MODEL, run.experiment)

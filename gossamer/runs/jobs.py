@@ -25,7 +25,7 @@ def prepare(
     `resumed` is the folder of a run that goes on. With an `engine`, the simulation must fit this machine's memory.
     Raises: ExperimentError, whose problems have their lines.
     """
-    from gossamer import models
+    from gossamer import preparing
 
     experiment = load(path, overrides)
     if resumed is not None:
@@ -35,7 +35,7 @@ def prepare(
             check_experiment_fits(experiment, engine)  # This comes first, because the warnings need the graph.
         for text in experiment.warnings():
             warn(text)
-        job = models.prepare(experiment)
+        job = preparing.prepare(experiment)
         if engine is not None:
             check_job_fits(job, engine)
     except ExperimentError as error:

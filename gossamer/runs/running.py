@@ -247,7 +247,7 @@ def _note_rules(experiment: Experiment, engine: str, watcher: Watcher) -> None:
 
 
 def _keep_model(job: Job, recorder: Recorder) -> None:
-    from gossamer.models.kept import dump_kept
+    from gossamer.results.kept import dump_kept
 
     recorder.keep_model(dump_kept(job))
 

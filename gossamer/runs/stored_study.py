@@ -78,12 +78,12 @@ def stored_outcome(trial: Trial, cache: Cache) -> Outcome | None:
 
 def _with_cost(trial: Trial, outcome: Outcome) -> Outcome:
     """Price a lockstep trial of an earlier version. That takes its data, but does not run it."""
-    from gossamer import models
+    from gossamer import preparing
 
     if outcome.usage is not None or outcome.traffic is None or trial.experiment.experiment.pace == "free":
         return outcome
     try:
-        job = models.prepare(trial.on_copies)
+        job = preparing.prepare(trial.on_copies)
     except GossamerError:  # the other results can be summed up without the data
         return outcome
     return replace(outcome, usage=Usage.of_totals(job, outcome.bytes_sent, outcome.traffic)).priced(trial.experiment)

@@ -175,9 +175,9 @@ def test_shards_go_to_their_nodes() -> None:
     shards = [(x[:4], y[:4]), (x[4:20], y[4:20]), (x[20:24], y[20:24])]
     data = {"shards": shards, "test": (x[24:], y[24:]), "scaling": "none"}
     run = small(sections(experiment={"rounds": 1}, data=data, model=[2, 2]))
-    from gossamer import models
+    from gossamer.preparing import prepare
 
-    job = models.prepare(run.experiment)
+    job = prepare(run.experiment)
     assert [shard.tolist() for shard, _ in job.shards] == [part.tolist() for part, _ in shards]
     assert [labels.tolist() for _, labels in job.shards] == [part.tolist() for _, part in shards]
     assert job.test_x.tolist() == x[24:].tolist()

@@ -68,11 +68,11 @@ def places(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Places:
         test_x=np.zeros((2, 1)),
         test_y=np.arange(2),
     )
-    monkeypatch.setattr("gossamer.models.kept.dump_kept", lambda job: b"")
+    monkeypatch.setattr("gossamer.results.kept.dump_kept", lambda job: b"")
     for module in "running", "last_weights":  # Fake nodes have none.
         monkeypatch.setattr(f"gossamer.runs.{module}.recovered_weights", lambda *_, **__: None)
     monkeypatch.setattr("gossamer.runs.running.class_scores", lambda *_: None)
-    monkeypatch.setattr("gossamer.models.prepare", prepare)
+    monkeypatch.setattr("gossamer.preparing.prepare", prepare)
     monkeypatch.setattr("gossamer.twin_sim.open_place", result.open_place)
     monkeypatch.setattr("gossamer.twin_sim.build_core", lambda where, image: None)
     monkeypatch.setattr(Workload, "of", lambda job: None)  # such a job has no work to price

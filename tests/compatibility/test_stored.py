@@ -13,12 +13,13 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models, native, toolchain
+from gossamer import native, toolchain
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.experiment._sections import LinkBetween, LinkSection
 from gossamer.hil import usb
+from gossamer.preparing import prepare
 from gossamer.record import read_run
 from gossamer.util.keys import kept_key
 from tests.messages import mentions
@@ -107,10 +108,7 @@ def test_checkpoints_of_nodes_that_held_the_first_weights_of_all_are_resumed() -
     assert {"event": "resumed", "round": 3}.items() <= events[-2].items(), "it goes on from its checkpoint"
     assert main(["run", "own/tiny.toml", "--engine", "numpy", "--out", "whole"]) == 0
     assert np.array_equal(read_run(Path("own/cut")).tensor_crcs, read_run(Path("whole")).tensor_crcs)
-    assert (
-        models.prepare(load_experiment(Path("own/tiny.toml"), FORMER)).image_of(1)
-        == Path("own/node-1.bin").read_bytes()
-    )
+    assert prepare(load_experiment(Path("own/tiny.toml"), FORMER)).image_of(1) == Path("own/node-1.bin").read_bytes()
 
 
 def test_checkpoints_of_c_keep_the_slices_that_wait() -> None:
@@ -196,7 +194,7 @@ def test_flashed_boards_are_known_again(folder: Path, monkeypatch: pytest.Monkey
     (folder / "gossamer" / "keys").mkdir(parents=True)
     shutil.copy("run.key", folder / "gossamer" / "keys" / f"{IMAGE_CRC}.key")
     monkeypatch.setenv("XDG_STATE_HOME", str(folder))
-    assert kept_key(models.prepare(load_experiment(Path("tiny.toml"), FORMER)).image) == b"\x5a" * 32
+    assert kept_key(prepare(load_experiment(Path("tiny.toml"), FORMER)).image) == b"\x5a" * 32
 
 
 def test_a_boards_identity_has_the_same_bytes(monkeypatch: pytest.MonkeyPatch) -> None:

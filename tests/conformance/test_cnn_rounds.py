@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models, twin_sim
+from gossamer import preparing, twin_sim
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.place import Row
@@ -43,7 +43,7 @@ ALONE: dict[str, Any] = {
 def prepare(tables: dict[str, Any], folder: Path) -> Job:
     path = folder / "e.toml"
     path.write_text(to_toml(tables))
-    return models.prepare(load_experiment(path))
+    return preparing.prepare(load_experiment(path))
 
 
 def simulate(job: Job, folder: Path) -> tuple[list[list[Row]], np.ndarray]:
@@ -140,7 +140,7 @@ def test_the_example_learns_alone(tmp_path: Path) -> None:
         "experiment.nodes=2", "experiment.rounds=4", "experiment.eval_every=4", "data.partition=iid",
         "policy.name=local", "topology.kind=full", "train.local_steps=40",
     ]  # fmt: skip
-    job = models.prepare(load_experiment(EXAMPLE, overrides))
+    job = preparing.prepare(load_experiment(EXAMPLE, overrides))
     rows, _ = simulate(job, tmp_path)
     for row in rows[-1]:
         assert row["test_correct"] / row["test_count"] > 0.9

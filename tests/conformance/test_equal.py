@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models, twin_sim
+from gossamer import preparing, twin_sim
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.place import Row
@@ -35,7 +35,7 @@ COMBINATIONS = list(itertools.product(POLICIES, BITS, SCHEDULES))
 def prepare(tables: dict[str, Any], folder: Path) -> Job:
     path = folder / "experiment.toml"
     path.write_text(to_toml(tables))
-    return models.prepare(load_experiment(path))
+    return preparing.prepare(load_experiment(path))
 
 
 def run(job: Job, name: str, folder: Path, tamper: Callable[[Any, int], None] | None = None) -> list[list[Row]]:

@@ -8,10 +8,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.image import parse_image
 from gossamer.twin_emu import EmuPlace
 from tests.conformance.test_equal import first_difference, run
@@ -71,7 +71,7 @@ def job_of(name: str, folder: Path) -> Job:
         "churn": {"leave": [{"node": 1, "from": 1, "to": 2}]},
     }
     (folder / "experiment.toml").write_text(dump(sections))
-    return models.prepare(load_experiment(folder / "experiment.toml"))
+    return prepare(load_experiment(folder / "experiment.toml"))
 
 
 @pytest.mark.long(after=4)

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from gossamer import models, twin_sim
+from gossamer import twin_sim
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from tests.conformance.random_experiments import to_toml
 
 RECORDED: dict[str, tuple[dict[str, Any], list[int]]] = {
@@ -54,7 +55,7 @@ def test_dense_models_keep_their_bits(name: str, tmp_path: Path) -> None:
     tables["policy"] = own["policy"] | {"frames": "joined"}
     path = tmp_path / "e.toml"
     path.write_text(to_toml(tables))
-    job = models.prepare(load_experiment(path))
+    job = prepare(load_experiment(path))
     with twin_sim.open_place(job, "sim", "numpy", tmp_path, threads=1) as place:
         place.start(0)
         rows = [place.round(number) for number in range(4)]

@@ -17,6 +17,7 @@ from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.experiment._dump import dump
 from gossamer.experiment.data import FORMAT_OPTIONS, PARTITION_OPTIONS
+from gossamer.preparing import prepare
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "experiments" / "data.md").read_text("utf-8")
@@ -60,7 +61,7 @@ def assert_prepares(sections: dict[str, object], folder: Path) -> None:
     base = tomllib.loads((ROOT / "examples" / "digits_gist.toml").read_text("utf-8"))
     file = folder / "experiment.toml"
     file.write_text(dump(base | sections), "utf-8")
-    job = models.prepare(load_experiment(file))
+    job = prepare(load_experiment(file))
     assert len(job.shards) == 16 and not job.warnings
 
 

@@ -23,7 +23,6 @@ import pydantic
 import pytest
 import yaml
 
-from gossamer import models
 from gossamer.cli import main
 from gossamer.cli._run import Ending, RunRequest
 from gossamer.cli.emu_commands import ending_on_signals, parse_nodes, split_address
@@ -32,6 +31,7 @@ from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.link.lines import Line
 from gossamer.link.ports import free_port
+from gossamer.preparing import prepare
 from gossamer.record import different_keys, read_events
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, cobs_encode, pack_frame
@@ -146,7 +146,7 @@ def rounds(folder: Path) -> int:
 def test_an_emulator_that_fails_ends_its_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.twin_emu.machines.boot.MACHINE", ("-M", "no-such-board"))
     with socket.create_server(("127.0.0.1", 0)) as gateway:
-        job = models.prepare(load_experiment(EXAMPLE, SMALL))
+        job = prepare(load_experiment(EXAMPLE, SMALL))
         assert run_nodes(job, [2], "127.0.0.1", gateway.getsockname()[1], KEY, tmp_path / "kept") == 1
 
 
@@ -327,14 +327,14 @@ def test_the_users_own_files_travel_along(tmp_path: Path) -> None:
     text = EXAMPLE.read_text().replace('set = "digits"', 'file = "my data.csv"').replace("[64, 32, 10]", "[2, 8, 2]")
     (here / "mine.toml").write_text(text)
     before = load_experiment(here / "mine.toml", SMALL)
-    image = models.prepare(before).image
+    image = prepare(before).image
     manifest.write(before, "compose", tmp_path / "cluster", "a")
     (tmp_path / "cluster").rename(tmp_path / "elsewhere")
     (here / "my data.csv").unlink()
     after = load_experiment(tmp_path / "elsewhere" / "experiment.toml")
     assert different_keys(before.resolved(), after) == {}
     assert after.data.files == (str(tmp_path / "elsewhere" / "data" / "my data.csv"),)
-    assert models.prepare(after).image == image
+    assert prepare(after).image == image
     dockerfile = (tmp_path / "elsewhere" / "Dockerfile").read_text()
     assert "COPY data /etc/gossamer/data\n" in dockerfile  # beside the experiment, as here
 
@@ -348,11 +348,11 @@ def test_an_authors_rules_travel_along(kind: str, tmp_path: Path) -> None:
         file.write_text((RULES / example).read_text())
     own = [f"policy.name={files[0]}:RankedGist", "policy.sends=2", f"schedule.policy={files[1]}:Patient"]
     before = load_experiment(EXAMPLE, [*SMALL, *own])
-    image = models.prepare(before).image
+    image = prepare(before).image
     manifest.write(before, kind, tmp_path / "cluster", "a")
     for file in files:
         file.unlink()
-    assert models.prepare(load_experiment(tmp_path / "cluster" / "experiment.toml")).image == image
+    assert prepare(load_experiment(tmp_path / "cluster" / "experiment.toml")).image == image
     assert "'data/my rules.py:RankedGist' 'data/1-my rules.py:Patient'" in (tmp_path / "cluster/Dockerfile").read_text()
 
 

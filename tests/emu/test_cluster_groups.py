@@ -6,12 +6,12 @@ import socket
 import pytest
 import yaml
 
-from gossamer import models
 from gossamer.cli import main
 from gossamer.cli.emu_commands import parse_nodes
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.link.lines import Line, NodeLog
+from gossamer.preparing import prepare
 from gossamer.twin_emu import EmuPlace
 from gossamer.twin_emu.clusters import manifest
 from gossamer.twin_emu.clusters.gateway import Door, Elsewhere, _RemoteLines
@@ -69,7 +69,7 @@ def test_a_manifest_can_keep_the_topics_of_each_node(tmp_path, kind):
 def test_a_program_that_gives_no_job_gets_the_same_reservations_and_batches(tmp_path):
     experiment = load_experiment(STARTER, ["emu.run=same"])
     manifest.write(experiment, "swarm", tmp_path / "without", "a")
-    manifest.write(experiment, "swarm", tmp_path / "with", "a", job=models.prepare(experiment))
+    manifest.write(experiment, "swarm", tmp_path / "with", "a", job=prepare(experiment))
     without, given = ((tmp_path / name / KINDS["swarm"]).read_text() for name in ("without", "with"))
     assert without == given and "reservations" in without and "--batch" in without
 
@@ -77,7 +77,7 @@ def test_a_program_that_gives_no_job_gets_the_same_reservations_and_batches(tmp_
 def test_the_estimates_grow_with_the_model_and_the_run():
     """The model has 76,810 weights, or 0.293 MiB. The 200 nodes report 400,000 rows."""
     sets = ["experiment.nodes=200", "experiment.rounds=2000", "model.layers=[64,1024,10]"]
-    needs = Needs.of(models.prepare(load_experiment(STARTER, sets)), 10)
+    needs = Needs.of(prepare(load_experiment(STARTER, sets)), 10)
     found = [part.request_mib for part in (needs.nodes, needs.gateway, needs.broker, needs.coordinator)]
     assert found == pytest.approx([80 + 260 + 106, 80 + 235, 16 + 235, 80 + 235 + 703 + 381], abs=3)
 

@@ -12,12 +12,12 @@ import pytest
 import yaml
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.cli.cluster_parts import folder_for, note_code
 from gossamer.experiment import load_experiment
 from gossamer.link.dialogue import Dialogue, Patience
 from gossamer.link.ports import free_port
+from gossamer.preparing import prepare
 from gossamer.record import read_run
 from gossamer.spec.constants import COORDINATOR, NONCE_BYTES, MessageType
 from gossamer.spec.messages import Failure, Hello
@@ -101,7 +101,7 @@ def test_a_container_that_cannot_start_reports_that_for_each_of_its_nodes(tmp_pa
         def receive(self, timeout_s):
             return next(self.turns)
 
-    settings = Settings.from_words(models.prepare(load_experiment(STARTER, SMALL)).config)
+    settings = Settings.from_words(prepare(load_experiment(STARTER, SMALL)).config)
     dialogue = Dialogue(settings, Replaying(), KEY, Patience(), lambda: 0.0, lost.append, True, said.append)
     for _ in range(6):
         dialogue.idle(0)

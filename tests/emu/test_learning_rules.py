@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import models
+from gossamer import preparing
 from gossamer.errors import CoreError
 from gossamer.experiment import load_experiment
 from gossamer.place import tell_nobody
@@ -63,7 +63,7 @@ def test_losses_draws_and_samples_give_the_bits_of_the_simulation(name: str, wid
 
 
 def test_a_board_reads_its_charge_and_leaves_as_in_the_simulation(tmp_path: Path) -> None:
-    job = models.prepare(load_experiment(on_batteries(tmp_path, rounds=4)))
+    job = preparing.prepare(load_experiment(on_batteries(tmp_path, rounds=4)))
     with open_place(job, "emu", "", tmp_path / "emu", tell_nobody) as place:
         place.start(0)
         rows = [place.round(number) for number in range(4)]

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
+from gossamer import preparing
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
 from gossamer.twin_emu import EmuPlace
@@ -67,8 +67,8 @@ def test_mobilenet_has_the_same_bits_everywhere(tmp_path: Path) -> None:
 
 
 def test_fomo_fits_and_has_the_same_bits_everywhere(tmp_path: Path) -> None:
-    assert models.prepare(load_experiment(FOMO, ["boards.module=n16r8"])).placements[0].fits
+    assert preparing.prepare(load_experiment(FOMO, ["boards.module=n16r8"])).placements[0].fits
     smaller = ["experiment.nodes=2", "topology.kind=full", "data.test_fraction=0.98", "data.test_max=2"]
     shorter = ["experiment.rounds=2", "train.batch=2", "train.local_steps=1", "policy.bits=8"]
     experiment = load_experiment(FOMO, ["boards.module=n16r8", "boards.ram=100k", *smaller, *shorter])
-    assert_equal_everywhere(models.prepare(experiment), tmp_path)
+    assert_equal_everywhere(preparing.prepare(experiment), tmp_path)

@@ -8,10 +8,11 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer import models, native
+from gossamer import native
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, load_experiment
+from gossamer.preparing import prepare
 from tests.messages import mentions
 
 RULES = Path(__file__).parents[2] / "examples" / "rules"
@@ -68,7 +69,7 @@ def test_options_are_written_out_and_read_again(path: Path) -> None:
 
 
 def test_the_image_has_options_and_sizes(path: Path) -> None:
-    config = models.prepare(load_experiment(path)).config
+    config = prepare(load_experiment(path)).config
     # In order: segments, sends; patience, factor as bits. Best, bad and times have 4 bytes each.
     assert [config[f"rules_option{i}"] for i in range(5)] == [3, 7, 1, 0x40000000, 0]
     assert (config["rules_policy_kept"], config["rules_policy_scratch"]) == (0, 3 * 8 + 7 * 4)  # ends, drawn

@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.spec.constants import Init, LayerKind, Optimizer, Padding
 from gossamer.spec.image import parse_image
 from gossamer.spec.nn import Layer, Shape
@@ -214,7 +214,7 @@ def test_dropout_has_no_more_draws_than_there_are(write: Write) -> None:
 def test_data_that_do_not_fit(write: Write) -> None:
     text = TEXT.replace("input = [8, 8, 1]", "input = [8, 7, 1]").replace("width = 10", "width = 9")
     with pytest.raises(ExperimentError) as caught:
-        models.prepare(load_experiment(write(text)))
+        prepare(load_experiment(write(text)))
     found = [(problem.key, problem.what) for problem in caught.value.problems]
     assert found == [
         ("model.input", "8 x 7 x 1 is 56, digits has 64 features"),
@@ -237,7 +237,7 @@ def test_trainable_layers(write: Write) -> None:
 
 def test_the_image_holds_what_is_frozen(write: Write) -> None:
     experiment = load_experiment(write(TEXT), ["train.trainable=1"])
-    job = models.prepare(experiment)
+    job = prepare(experiment)
     network = experiment.network
     everything = network.initial(7, Init.GLOROT)
     assert network.parameters == 90 and len(job.given) == len(everything) - 90
@@ -253,7 +253,7 @@ def test_weights_of_a_run_are_where_another_starts(write: Write, tmp_path: Path,
     np.save(tmp_path / "weights.npy", spread)
     experiment = load_experiment(write(TEXT), ["model.weights=weights.npy", "train.trainable=1"])
     assert experiment.model.weights == str(tmp_path / "weights.npy")
-    job = models.prepare(experiment)
+    job = prepare(experiment)
     assert job.config["init"] == Init.GIVEN and job.given.tolist() == values.tolist()
     own, still = experiment.network.start(7, Init.GIVEN, job.given)
     assert own.tolist() == values[-90:].tolist() and still.tolist() == values[:-90].tolist()
@@ -279,7 +279,7 @@ def test_weights_that_do_not_fit_are_refused(
     elif content is not None:
         np.save(path, content)
     with pytest.raises(ExperimentError, match=reason) as caught:
-        models.prepare(load_experiment(write(TEXT), ["model.weights=weights.npy"]))
+        prepare(load_experiment(write(TEXT), ["model.weights=weights.npy"]))
     assert [problem.key for problem in caught.value.problems] == ["model.weights"]
 
 

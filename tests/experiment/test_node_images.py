@@ -6,9 +6,9 @@ import subprocess
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.runs.profiles import check_profiles
 from gossamer.spec.constants import Block
 from gossamer.spec.image import parse_image
@@ -19,7 +19,7 @@ PARAMETERS = 65 * 24 + 25 * 10
 
 
 def job_of(*options):
-    return models.prepare(load_experiment(BASE, ["topology.kind=ring", "experiment.nodes=3", *options]))
+    return prepare(load_experiment(BASE, ["topology.kind=ring", "experiment.nodes=3", *options]))
 
 
 def test_it_has_the_nodes_column_and_does_not_grow_with_the_nodes(tmp_path):

@@ -10,13 +10,13 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.api.given import as_files, overrides, written
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import load_experiment
 from gossamer.experiment import privacy as privacy_module
 from gossamer.experiment.accounting import Spending, epsilon_of, least_noise
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.constants import PHASES
 from gossamer.spec.secret_draws import node_secret
 from gossamer.timing import predict
@@ -48,7 +48,7 @@ def run(options: dict[str, Any], out: str = "run", **more: Any) -> gs.Run:
 
 def job_of(tables: dict[str, Any], options: dict[str, Any] | None = None) -> Job:
     with written(as_files(tables)) as (path, _):
-        return models.prepare(load_experiment(path, overrides(options)))
+        return prepare(load_experiment(path, overrides(options)))
 
 
 def test_epsilon_is_that_of_opacus() -> None:

@@ -7,13 +7,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer import models, toolchain
+from gossamer import toolchain
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.fitting.from_data import data_problem
 from gossamer.fitting.from_fleet import fleet_problem
 from gossamer.fitting.problem import Problem
+from gossamer.preparing import prepare
 from gossamer.runs.watching import Terminal
 from tests.fit.conftest import Backwards
 from tests.messages import mentions
@@ -82,7 +83,7 @@ def test_unscaled_features_are_pointed_out(tmp_path: Path, capsys: pytest.Captur
 
 def test_an_experiment_keeps_its_test_samples() -> None:
     path = EXAMPLES / "digits_cnn.toml"
-    problem, job = data_problem(path, [], 7, Terminal()), models.prepare(load_experiment(path))
+    problem, job = data_problem(path, [], 7, Terminal()), prepare(load_experiment(path))
     assert sorted(map(bytes, problem.test.x)) == sorted(map(bytes, job.test_x))
     assert len(problem.train) + len(problem.validation) + len(problem.test) == 1797
     assert problem.split == "at random"

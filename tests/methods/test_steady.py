@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from tests.methods.tiny import RATE, assert_close, experiment, run
 
 STARTER = Path(__file__).parents[2] / "examples/start/digits/experiment.toml"
@@ -76,7 +76,7 @@ def test_a_wrong_default_of_a_class_is_refused(pair: str, said: str, tmp_path: P
 def test_one_class_per_node_gets_a_warning(partition: str) -> None:
     def warnings(per_node: int) -> tuple[str, ...]:
         options = ["policy.name=steady", "policy.merge_momentum=0", f"data.partition={partition}"]
-        return models.prepare(load_experiment(STARTER, [*options, f"data.{partition}_per_node={per_node}"])).warnings
+        return prepare(load_experiment(STARTER, [*options, f"data.{partition}_per_node={per_node}"])).warnings
 
     (warning,) = warnings(1)
     assert "one class" in warning and "gist" in warning and not warnings(4)

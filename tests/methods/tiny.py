@@ -15,6 +15,7 @@ from gossamer import models, twin_sim
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.job import Job
 from gossamer.place import Row
+from gossamer.preparing import prepare
 from tests.conformance.random_experiments import to_toml
 
 FEATURES, CLASSES, SAMPLES, RATE = 3, 3, 10, 0.25
@@ -49,7 +50,7 @@ def job_of(settings: Experiment, shards: list[tuple[np.ndarray, np.ndarray]] | N
     owners = np.repeat(np.arange(nodes + 1), [len(labels) for _, labels in (*shards, shards[0])])
     dataset = models.Dataset("tiny", x, y.astype("u1"), CLASSES, 1.0, 0.0, "", "", owners == nodes, owners % nodes)
     data = settings.data.model_copy(update={"partition": "nodes"})
-    return models.prepare(settings.model_copy(update={"data": data}), dataset)
+    return prepare(settings.model_copy(update={"data": data}), dataset)
 
 
 @dataclass

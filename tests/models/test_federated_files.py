@@ -12,10 +12,10 @@ import pytest
 from PIL import Image
 
 import gossamer as gs
-from gossamer import models
 from gossamer.api.datasets import without_datasets
 from gossamer.api.given import as_files
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from tests.messages import mentions
 
 BASE: dict[str, Any] = {
@@ -34,7 +34,7 @@ def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def job(width: int, **data: Any) -> Job:
-    return models.prepare(gs.check({**BASE, "data": data, "model": [width, 2]}))
+    return prepare(gs.check({**BASE, "data": data, "model": [width, 2]}))
 
 
 def leaf(name: str, **users: Any) -> str:

@@ -22,6 +22,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.models.files import read
+from gossamer.preparing import prepare
 from gossamer.record import Recorder, RunError
 from tests.messages import mentions
 
@@ -60,7 +61,7 @@ def own(tmp_path: Path) -> Callable[..., Experiment]:
 
 def problems(experiment: Experiment) -> list[str]:
     with pytest.raises(ExperimentError) as caught:
-        models.prepare(experiment)
+        prepare(experiment)
     return [str(problem).removeprefix(f"{Path(experiment.data.files[0])}: ") for problem in caught.value.problems]
 
 
@@ -93,7 +94,7 @@ def test_a_table_is_read_as_it_says(own: Callable[..., Experiment], tmp_path: Pa
     else:
         text = TABLE.replace(",", ";") if suffix.startswith("semicolons") else TABLE
         file.write_bytes(gzip.compress(text.encode()) if suffix.endswith("gz") else text.encode())
-    job = models.prepare(own(f'file = "{file.name}"', 'split = "part"', *COLUMNS))
+    job = prepare(own(f'file = "{file.name}"', 'split = "part"', *COLUMNS))
     dataset, found = read(job.experiment.data)
     assert not found and dataset is not None
     # Those to train with are 1 2 3 6 and 10 20 30 50: means 3 and 27.5, variances 3.5 and 218.75.
@@ -260,7 +261,7 @@ def test_a_parquet_table_with_gaps(own: Callable[..., Experiment], tmp_path: Pat
 def test_npz_bytes_stay_bytes(own: Callable[..., Experiment], tmp_path: Path) -> None:
     x = np.arange(80, dtype=np.uint8).reshape(10, 2, 4)
     np.savez_compressed(tmp_path / "own.npz", x=np.asfortranarray(x), y=np.arange(10) % 2)
-    job = models.prepare(own('file = "own.npz"', features=8))
+    job = prepare(own('file = "own.npz"', features=8))
     held = np.concatenate([job.test_x, *(features for features, _ in job.shards)])
     assert held.dtype == np.uint8 and sorted(held.tolist()) == x.reshape(10, 8).tolist()
     assert job.config["feature_scale"] == np.float32(1 / 255)
@@ -327,7 +328,7 @@ def test_idx(own: Callable[..., Experiment], tmp_path: Path, suffix: str) -> Non
     (tmp_path / f"{IMAGES}{suffix}").write_bytes(pack(idx((10, 2, 3), bytes(range(60)))))
     (tmp_path / f"{LABELS}{suffix}").write_bytes(pack(idx((10,), bytes([0, 1] * 5))))
     chosen = own(f'file = "{IMAGES}{suffix}"', f'labels_file = "{LABELS}{suffix}"', features=6)
-    models.prepare(chosen)
+    prepare(chosen)
     dataset, found = read(chosen.data)
     assert dataset is not None and not found
     assert dataset.x.tolist() == [list(range(6 * n, 6 * n + 6)) for n in range(10)]
@@ -454,7 +455,7 @@ def test_a_run_goes_on_with_the_same_samples_only(own: Callable[..., Experiment]
     pinned = own('file = "animals.csv"', f'sha256 = "{first.data.sha256}"', *COLUMNS)
     assert f"not data.sha256, {first.data.sha256}" in problems(pinned)[0]
     moved.write_bytes(TABLE.replace("\n", "\r\n").encode())  # as git checks it out with core.autocrlf
-    assert models.prepare(pinned) is not None
+    assert prepare(pinned) is not None
 
 
 # --- damaged files ----------------------------------------------------------------------------------------------------

@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import GossamerError
 from gossamer.experiment import dump, load_experiment
@@ -16,6 +15,7 @@ from gossamer.fitting.from_data import data_problem
 from gossamer.fleet.config.fleet import load_fleet
 from gossamer.fleet.new.tables import deal, read_tables
 from gossamer.fleet.traces.sample_files import read_sample_files
+from gossamer.preparing import prepare
 from gossamer.runs.watching import Terminal
 from tests.messages import mentions
 from tests.new.test_guesses import write
@@ -63,7 +63,7 @@ def sections(width=3, nodes=2, **data):
 
 def job(overrides=(), **options):
     Path("t.toml").write_text(dump(sections(**options)))
-    return models.prepare(load_experiment("t.toml", overrides))
+    return prepare(load_experiment("t.toml", overrides))
 
 
 def by_run(x, **options):

@@ -13,6 +13,7 @@ from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.models import Dataset
+from gossamer.preparing import prepare
 from gossamer.spec.image import parse_image
 
 DIGITS = Path(__file__).parents[2] / "examples" / "digits_gist.toml"
@@ -31,7 +32,7 @@ def small(**changes: Any) -> Dataset:
 
 def refusal(chosen: Experiment, dataset: Dataset | None = None) -> list[tuple[str, str]]:
     with pytest.raises(ExperimentError) as caught:
-        models.prepare(chosen, dataset)
+        prepare(chosen, dataset)
     assert all(problem.mend for problem in caught.value.problems)
     return [(problem.key, problem.what) for problem in caught.value.problems]
 
@@ -41,13 +42,13 @@ def rows(*parts: tuple[Any, Any]) -> list[bytes]:
 
 
 def test_every_sample_is_used_once() -> None:
-    job, digits = models.prepare(experiment()), models.load("digits")
+    job, digits = prepare(experiment()), models.load("digits")
     assert len(job.shards) == 16 and len(job.test_y) == 359  # a fifth of 1797, rounded down
     assert rows((job.test_x, job.test_y), *job.shards) == rows((digits.x, digits.y))
 
 
 def test_the_image_holds_configuration_and_test_set() -> None:
-    job = models.prepare(experiment())
+    job = prepare(experiment())
     image = parse_image(job.image)
     config = image.config
     assert config == dict(job.config)
@@ -59,14 +60,14 @@ def test_the_image_holds_configuration_and_test_set() -> None:
 
 def test_policies_meet_the_same_data() -> None:
     """Only so can they be compared."""
-    gist, local = (models.prepare(experiment(*o)) for o in ((), ("policy.name=local",)))
+    gist, local = (prepare(experiment(*o)) for o in ((), ("policy.name=local",)))
     assert rows(*gist.shards) == rows(*local.shards)
     assert [y.tolist() for _, y in gist.shards] == [y.tolist() for _, y in local.shards]
 
 
 @pytest.mark.parametrize("kind", ["iid", "dirichlet", "labels", "quantity"])
 def test_every_partition_is_reached(kind: str) -> None:
-    job = models.prepare(experiment(f"data.partition={kind}"))
+    job = prepare(experiment(f"data.partition={kind}"))
     sizes, held = [len(y) for _, y in job.shards], [len(set(y.tolist())) for _, y in job.shards]
     assert {
         "iid": max(sizes) - min(sizes) <= 1,
@@ -77,7 +78,7 @@ def test_every_partition_is_reached(kind: str) -> None:
 
 
 def test_data_of_ones_own() -> None:
-    job = models.prepare(experiment("experiment.nodes=4", "topology.degree=2", "model.layers=[3,2]"), small())
+    job = prepare(experiment("experiment.nodes=4", "topology.degree=2", "model.layers=[3,2]"), small())
     assert job.config["feature_type"] == 1
     assert rows((job.test_x, job.test_y), *job.shards) == rows((small().x, small().y))
 

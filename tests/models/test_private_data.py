@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.codegen.quantization.from_job import calibration_samples
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from tests.conformance.random_experiments import to_toml
 
 ROWS = 120
@@ -107,7 +107,7 @@ def experiment(data: dict[str, Any], task: str = "classification", **more: Any) 
 
 
 def job_of(data: dict[str, Any], **more: Any) -> Job:
-    return models.prepare(load_experiment(experiment(data, **more)))
+    return prepare(load_experiment(experiment(data, **more)))
 
 
 def assert_one_bounded_change(first: gs.Run, second: gs.Run) -> None:

@@ -15,6 +15,7 @@ from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import dump, load_experiment
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from tests.conformance.test_equal import first_difference, run
 from tests.messages import mentions
 
@@ -41,7 +42,7 @@ def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def prepared(**sections: dict[str, Any]) -> Job:
     Path("e.toml").write_text(dump({name: options | sections.get(name, {}) for name, options in BASE.items()}))
-    return models.prepare(load_experiment(Path("e.toml")))
+    return prepare(load_experiment(Path("e.toml")))
 
 
 def ids(x: np.ndarray) -> set[float]:

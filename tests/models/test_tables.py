@@ -12,6 +12,7 @@ from gossamer import models
 from gossamer.errors import ExperimentError
 from gossamer.experiment import DataSection, load_experiment
 from gossamer.models.files import read
+from gossamer.preparing import prepare
 from tests.messages import mentions
 
 NAMES = ["length (cm)", "weight", "price", "kind"]
@@ -214,7 +215,7 @@ def test_a_table_that_is_too_long_is_told_before_it_is_read(tmp_path):
         '[policy]\nname = "dpsgd"\n[topology]\nkind = "line"\n'
     )
     with pytest.raises(ExperimentError) as caught:
-        models.prepare(load_experiment(file))
+        prepare(load_experiment(file))
     # 2 nodes hold 65,535 samples each; a fifth more is held back to test with.
     what = "has 400,000 lines; 2 nodes hold 163,837 at most; raise experiment.nodes, or use fewer samples"
     assert [str(problem).partition(": ")[2] for problem in caught.value.problems] == [what]

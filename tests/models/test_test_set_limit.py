@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.experiment import data, dump, load_experiment
 from gossamer.models import partition
+from gossamer.preparing import prepare
 
 TABLES: dict[str, Any] = {
     "experiment": {"name": "sorted", "seed": 1, "nodes": 2, "rounds": 2},
@@ -34,7 +34,7 @@ def sorted_tables(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def labels(*overrides: str) -> list[int]:
-    return list(models.prepare(load_experiment(Path("e.toml"), overrides)).test_y)
+    return list(prepare(load_experiment(Path("e.toml"), overrides)).test_y)
 
 
 def test_the_sample_has_every_class_and_depends_only_on_the_seed() -> None:

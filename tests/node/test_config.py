@@ -7,9 +7,9 @@ import struct
 
 import pytest
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.native import FIRMWARE
+from gossamer.preparing import prepare
 from gossamer.spec.constants import CONFIG_WORDS, CORE_ERRORS, RULES_WORDS, Block, LrPolicy, PolicyKind, Task
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.image import pack_block, parse_image
@@ -301,7 +301,7 @@ def test_the_parts_add_up() -> None:
 @pytest.mark.long
 def test_the_digits_node_fits_64_kib() -> None:
     """The main job, as a processor without vectors runs it."""
-    job = models.prepare(load_experiment(FIRMWARE.parent / "examples" / "digits_gist.toml"))
+    job = prepare(load_experiment(FIRMWARE.parent / "examples" / "digits_gist.toml"))
     arena, node, _ = memory(job.image, "-O0", "-U__SSE2__", "-U__AVX__", "-U__AVX512F__", "-U__ARM_NEON")
     assert 0 < arena + node <= 64 * 1024
 

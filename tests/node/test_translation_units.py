@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.fleet.config.fleet import load_fleet
 from gossamer.fleet.image import memory
@@ -30,6 +29,7 @@ from gossamer.native import (
 from gossamer.native._compiler import BuildError, find_zig
 from gossamer.native.flags import FREESTANDING
 from gossamer.native.units import GROUPS, SINGLE_LEVELS, members, tuning_flags, units_of
+from gossamer.preparing import prepare
 from gossamer.spec.roles import Method, Roles
 from gossamer.twin_sim import build_core, host
 
@@ -43,7 +43,7 @@ OPTIONAL = {"convolutions", "products", "layers", "extensions", "sensing", "exam
 
 
 def image_of(name, *changes):
-    return models.prepare(load_experiment(EXAMPLES / name, changes)).image
+    return prepare(load_experiment(EXAMPLES / name, changes)).image
 
 
 def tuned(image):

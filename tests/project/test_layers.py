@@ -8,9 +8,9 @@ import sys
 import pytest
 
 from gossamer.experiment import load_experiment
-from gossamer.models import prepare
 from gossamer.native import available
 from gossamer.native.core import library_for
+from gossamer.preparing import prepare
 from tests.project.sources import ROOT, SOURCES
 
 RUN = """

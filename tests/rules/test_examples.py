@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer import models, twin_sim
+from gossamer import preparing, twin_sim
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import load_experiment
@@ -18,7 +18,7 @@ from tests.conformance.test_equal import prepare, run
 
 
 def example_job(name, *overrides):
-    return models.prepare(load_experiment(RULES / f"{name}.toml", overrides))
+    return preparing.prepare(load_experiment(RULES / f"{name}.toml", overrides))
 
 
 def weights_by_round(job, folder, rounds):

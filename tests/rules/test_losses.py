@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossamer import models, twin_sim
+from gossamer import preparing, twin_sim
 from gossamer.errors import CoreError, ExperimentError
 from gossamer.experiment import load_experiment
 from gossamer.experiment.rules_plan import rules_warnings
@@ -266,7 +266,7 @@ def test_frugal_nodes_run_no_loss(tmp_path):
     options = tables(policy={"name": "dpsgd"}, schedule={"policy": f"{LOSSES}:Halved"})
     (tmp_path / "frugal.toml").write_text(f"{to_toml(options)}\n[[boards]]\nfrugal = true")
     with pytest.raises(ExperimentError, match="Halved defines see_gradient, which frugal"):
-        models.prepare(load_experiment(tmp_path / "frugal.toml"))
+        preparing.prepare(load_experiment(tmp_path / "frugal.toml"))
 
 
 @pytest.mark.long

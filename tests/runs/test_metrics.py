@@ -14,9 +14,9 @@ from sklearn.datasets import load_breast_cancer, load_digits, load_wine
 from sklearn.metrics import f1_score, log_loss
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import dump
+from gossamer.preparing import prepare
 from gossamer.runs import driving
 from gossamer.runs.metrics.place import callbacks_of, measured
 from gossamer.twin_sim import open_place
@@ -159,8 +159,8 @@ def test_what_cannot_be_measured_is_refused_before_the_run() -> None:
 @pytest.mark.long
 def test_metrics_end_where_nodes_part_from_the_simulation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.native.available", lambda: False)
-    planned = models.prepare(gs.check({**BASE, "metrics": {"built_in": ["mean_model"]}}))
-    actual = models.prepare(gs.check({**BASE, "churn": {"leave": [{"node": 3, "from": 2, "to": 5}]}}))
+    planned = prepare(gs.check({**BASE, "metrics": {"built_in": ["mean_model"]}}))
+    actual = prepare(gs.check({**BASE, "churn": {"leave": [{"node": 3, "from": 2, "to": 5}]}}))
     told: list[Any] = []
     nodes, callbacks = open_place(actual, "sim", "numpy", tmp_path), callbacks_of(planned.experiment, "hil")
     with measured(nodes, planned, callbacks, "hil", tmp_path, lambda kind, **more: told.append(more["nodes"])) as place:

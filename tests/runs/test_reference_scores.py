@@ -12,10 +12,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import dump
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.runs import study_references, studying
 from gossamer.runs.metrics import reference_training
 from gossamer.runs.metrics import references as training
@@ -51,7 +51,7 @@ def test_the_pooled_node_has_each_sample_of_the_nodes_once_and_their_steps(monke
     jobs: list[Job] = []
     monkeypatch.setattr(training, "final_weights", lambda job, threads, engine: jobs.append(job) or final_weights(job))
     done = gs.run(BASE, set={"data.samples_per_node": 60}, references=True, show=False)
-    held = [row.tobytes() for x, _ in models.prepare(done.experiment).shards for row in x]
+    held = [row.tobytes() for x, _ in prepare(done.experiment).shards for row in x]
     ((pooled, _),) = jobs[-1].shards
     assert sorted(row.tobytes() for row in pooled) == sorted(set(held)) and len(pooled) < len(held) == 240
     assert jobs[-1].local_steps.tolist() == [12]
@@ -104,7 +104,7 @@ def test_the_settings_are_chosen_without_the_test_samples(monkeypatch: pytest.Mo
         reference_training, "final_weights", lambda job, threads: jobs.append(job) or final_weights(job)
     )
     choose_training(experiment := gs.check(BASE))
-    tests = {row.tobytes() for row in models.prepare(experiment).test_x}
+    tests = {row.tobytes() for row in prepare(experiment).test_x}
     for job in jobs:
         validated, trained = ({row.tobytes() for row in x} for x in (job.test_x, job.shards[0][0]))
         assert validated and not validated & trained and not (validated | trained) & tests

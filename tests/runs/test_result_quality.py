@@ -12,9 +12,9 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
+from gossamer.preparing import prepare
 from gossamer.results.learning import learning_warnings
 from gossamer.runs.metrics.last_scores import last_weights
 from gossamer.runs.recovering import recover_weights
@@ -144,14 +144,14 @@ def test_a_free_node_that_leaves_keeps_the_weights_that_it_last_reported(reports
     assert left.columns["present"][:, 1].sum() == reports
     stored = np.load(left.folder / "weights.npy")
     assert [zlib.crc32(own.tobytes()) for own in stored.T] == left.columns["weights_crc"][-1].tolist()
-    assert np.array_equal(recover_weights(left, models.prepare(left.experiment)), stored)
+    assert np.array_equal(recover_weights(left, prepare(left.experiment)), stored)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(("pace", "found"), [("lockstep", [1]), ("free", [])])
 def test_only_a_run_in_lockstep_is_simulated_again_for_missing_weights(pace, found, tmp_path):
     done = gs.run(BASE, set={"experiment.pace": pace}, out=tmp_path, show=False)
-    job, crcs = models.prepare(done.experiment), done.columns["weights_crc"]
+    job, crcs = prepare(done.experiment), done.columns["weights_crc"]
     assert list(last_weights(job, [1], crcs, None)) == found
     assert np.array_equal(last_weights(job, [1], crcs, done.weights())[1], done.weights(1))
     assert last_weights(job, [1], crcs, done.weights() + 1) == {}

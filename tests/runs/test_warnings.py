@@ -11,10 +11,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError
 from gossamer.experiment import dump
+from gossamer.preparing import prepare
 from gossamer.spec.robust import liars
 from gossamer.spec.settings import Settings
 from tests.messages import mentions
@@ -178,5 +178,5 @@ def test_more_liars_than_a_defence_withstands(policy: dict[str, Any], withstood:
 def test_only_the_liars_that_a_node_hears_count(seed: int) -> None:
     options = {"experiment.nodes": 6, "experiment.seed": seed, "faults.liars": 2, "topology.kind": "ring"}
     experiment = gs.check(BASE | {"policy": {"name": "clipped_gossip"}}, set=options)
-    first, second = liars(Settings.from_words(models.prepare(experiment).config)).nonzero()[0]
+    first, second = liars(Settings.from_words(prepare(experiment).config)).nonzero()[0]
     assert bool(experiment.warnings()) == (second - first in (2, 4))  # with an honest node between them

@@ -13,12 +13,12 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, load_experiment
 from gossamer.job import Job
 from gossamer.network import Timetable
+from gossamer.preparing import prepare
 from gossamer.record import read_events, read_run
 from gossamer.spec.constants import MessageType
 from gossamer.twin_sim import open_place
@@ -107,7 +107,7 @@ def test_a_source_that_never_returns_ends_the_others(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_what_becomes_of_every_frame_is_counted(tmp_path: Path) -> None:
-    rows, facts = rows_of(models.prepare(load_experiment(EXAMPLE, ["experiment.rounds=8"])), tmp_path)
+    rows, facts = rows_of(prepare(load_experiment(EXAMPLE, ["experiment.rounds=8"])), tmp_path)
     medium = facts["medium"]
     troubles = [medium.get(name, 0) for name in ("collided", "asleep", "out_of_range", "lost")]
     assert sum(value > 0 for value in troubles) == 4
@@ -123,17 +123,17 @@ def test_what_becomes_of_every_frame_is_counted(tmp_path: Path) -> None:
 def test_the_same_experiment_gives_the_same_rows_in_any_process(tmp_path: Path) -> None:
     sets = ["experiment.rounds=4"]
     code = (
-        "import sys, models; from pathlib import Path; from gossamer.experiment import load_experiment; "
-        "from tests.sim.test_mesh import EXAMPLE, digest; "
-        f"print(digest(models.prepare(load_experiment(EXAMPLE, {sets})), Path(sys.argv[1])))"
+        "import sys; from pathlib import Path; from gossamer.experiment import load_experiment; "
+        "from gossamer.preparing import prepare; from tests.sim.test_mesh import EXAMPLE, digest; "
+        f"print(digest(prepare(load_experiment(EXAMPLE, {sets})), Path(sys.argv[1])))"
     )
-    found = {digest(models.prepare(load_experiment(EXAMPLE, sets)), tmp_path)}
+    found = {digest(prepare(load_experiment(EXAMPLE, sets)), tmp_path)}
     for seed in ("1", "2"):
         environment = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": str(EXAMPLE.parents[1])}
         command = [sys.executable, "-c", code, str(tmp_path / seed)]
         found.add(subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout.strip())
     assert len(found) == 1
-    assert digest(models.prepare(load_experiment(EXAMPLE, [*sets, "experiment.seed=2"])), tmp_path) not in found
+    assert digest(prepare(load_experiment(EXAMPLE, [*sets, "experiment.seed=2"])), tmp_path) not in found
 
 
 def digest(job: Job, folder: Path) -> str:
@@ -186,7 +186,7 @@ def test_who_leaves_for_good_is_lost_when_it_does(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_run_in_virtual_time_that_was_interrupted_comes_to_the_same_rows(tmp_path: Path) -> None:
-    job = models.prepare(load_experiment(EXAMPLE, ["experiment.rounds=2"]))
+    job = prepare(load_experiment(EXAMPLE, ["experiment.rounds=2"]))
     with open_place(job, "sim", "native", tmp_path) as place:
         assert place.start(1) == 0
         again = [place.round(number) for number in range(2)]

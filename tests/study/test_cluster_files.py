@@ -15,9 +15,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import MIRROR, Experiment, load_experiment
+from gossamer.preparing import prepare
 from gossamer.runs.parcels import Sender, remove_copies, with_original_paths
 from gossamer.runs.ray import RayWorkers
 from gossamer.runs.studying import find_problems
@@ -103,7 +103,7 @@ def loaded(head: Path, changes: Sequence[str] = ()) -> Experiment:
 
 
 def inputs_of(experiment: Experiment) -> tuple[bytes, list[bytes], tuple[str, ...]]:
-    job = models.prepare(experiment)
+    job = prepare(experiment)
     return job.image, [x.tobytes() for x, _ in job.shards], job.warnings
 
 

@@ -14,8 +14,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer import models
 from gossamer.errors import ExperimentError
+from gossamer.preparing import prepare
 from gossamer.runs import studying as _study
 from gossamer.trials import Outcome, Trial, load_study, table
 
@@ -107,6 +107,6 @@ def test_the_studies_of_tinygist_set_up_its_nodes(
 ) -> None:
     for suffix, runs in (("_base", 2 * 3), ("_tuned", 9 * 5), ("", 3 * 5 * 3), ("_schedule", 6 * 5)):
         trials = committed_trials(f"tinygist_{task}{suffix}", runs, tmp_path)
-    job = models.prepare(trials[0].experiment)
+    job = prepare(trials[0].experiment)
     _, y = job.shards[1]
     assert (job.starts.shape, len(y), set(y[100:])) == ((parameters, 10), 700, classes)

@@ -8,8 +8,8 @@ import pytest
 from scipy import stats
 
 import gossamer as gs
-from gossamer import models
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.runs.studying import run_trial
 from gossamer.trials import load_study
 
@@ -64,7 +64,7 @@ def test_a_defence_follows_its_equation(name, tmp_path, monkeypatch):
         "faults.attack": "sign_flipping",
     } | ({"policy.tau": 2.6} if name == "Clipping" else {})  # Some of the distances are above it, and some below.
     run = gs.run(EXPERIMENT, set=options, engine="numpy", show=False)
-    starts = models.prepare(run.experiment).starts.T.astype(np.float64)
+    starts = prepare(run.experiment).starts.T.astype(np.float64)
     for node, opposite in enumerate(OPPOSITE):
         honest = [starts[other] for other in range(10) if other not in (node, opposite)]
         lies = [-np.mean([starts[node], *honest], axis=0)] * (10 - len(honest))
@@ -72,9 +72,7 @@ def test_a_defence_follows_its_equation(name, tmp_path, monkeypatch):
 
 
 def test_each_honest_node_has_one_digit():
-    job = models.prepare(
-        load_experiment(EXPERIMENT, ["data.set=digits", "data.samples_per_node=99", "model.layers=[64, 10]"])
-    )
+    job = prepare(load_experiment(EXPERIMENT, ["data.set=digits", "data.samples_per_node=99", "model.layers=[64, 10]"]))
     assert [set(y) for _, y in job.shards[:10]] == [{digit} for digit in range(10)]
 
 

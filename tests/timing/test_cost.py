@@ -15,7 +15,6 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.api.watch import Curves
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
@@ -23,6 +22,7 @@ from gossamer.experiment import RadioSection, load_experiment
 from gossamer.experiment.placement import Placement
 from gossamer.native.plan import memory_plan
 from gossamer.network import Channel
+from gossamer.preparing import prepare
 from gossamer.report import cost_lines
 from gossamer.report.tally import Tally
 from gossamer.runs.progress import BarProgress, LineProgress
@@ -222,7 +222,7 @@ def test_a_node_reads_its_charge_and_leaves_when_it_is_spent(tmp_path: Path) -> 
 @pytest.mark.long
 def test_batteries_give_the_same_bits_everywhere_and_when_resumed(tmp_path: Path) -> None:
     file = on_batteries(tmp_path)
-    job = models.prepare(load_experiment(file))
+    job = prepare(load_experiment(file))
     expected = run(job, "numpy", tmp_path)
     for place in ("native", "host"):
         assert first_difference(expected, run(job, place, tmp_path)) is None

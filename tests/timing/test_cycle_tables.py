@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.experiment import load_experiment
+from gossamer.preparing import prepare
 from gossamer.spec.constants import FeatureType, LayerKind
 from gossamer.spec.nn import Model
 from gossamer.timing import Table, tuned_layers
@@ -28,7 +28,7 @@ EVERY_KIND = """model.layers=[
 
 
 def step_cycles(*options):
-    job = models.prepare(load_experiment(FILE, options))
+    job = prepare(load_experiment(FILE, options))
     return Workload.of(job).step[0]
 
 

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.experiment.origins import describe_origins
+from gossamer.preparing import prepare
 from gossamer.spec.constants import PHASES, MessageType
 from gossamer.timing import predict
 from gossamer.timing.timeline import Timeline
@@ -31,7 +31,7 @@ def radio_pair(folder, **sections):
 
 
 def job_of(file, *overrides):
-    return models.prepare(load_experiment(file, overrides))
+    return prepare(load_experiment(file, overrides))
 
 
 def run_json(capsys, file, *words):

@@ -14,11 +14,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossamer import models
 from gossamer.errors import RunError
 from gossamer.experiment import BOX_FORMATS, Experiment
 from gossamer.experiment.own_rules import complete_copy
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.spec.constants import KEY_BYTES, LAYERS_MAX
 from gossamer.twin_emu.clusters.manifest_docker import compose, swarm
 from gossamer.twin_emu.clusters.manifest_image import (
@@ -118,7 +118,7 @@ def write(
         rules.append(str(room))
     key = secrets.token_hex(KEY_BYTES)
     group_size = min(group_size, experiment.experiment.nodes)
-    needs = Needs.of(job or models.prepare(experiment), group_size)
+    needs = Needs.of(job or prepare(experiment), group_size)
     texts = _WRITERS[kind](
         Cluster(remote, image, key, tuple(flags), group_size, needs, batches, digest_of(files) if files else None)
     )

@@ -62,12 +62,12 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
 
 
 def _check_boards(run: Run, accepted: Sequence[str] | None, job: Job | None) -> list[Check]:
-    from gossamer import models
+    from gossamer import preparing
 
     if run.untranslated:  # Preparing its experiment would run the folder's Python.
         needs = needs_of_draft(run.experiment, run.untranslated)
     else:
-        needs = unmet_needs(job or models.prepare(run.experiment))
+        needs = unmet_needs(job or preparing.prepare(run.experiment))
     return board_checks([*needs, *obstacles_in_rounds(run)], accepted)
 
 

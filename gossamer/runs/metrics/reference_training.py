@@ -34,7 +34,8 @@ def choose_training(experiment: Experiment) -> Training | str:
 
     The validation samples are a part of the nodes' samples, so no test sample is looked at. It may run in a worker.
     """
-    from gossamer.models.prepare import deal, job_of
+    from gossamer.models.prepare import deal
+    from gossamer.preparing import job_of
 
     try:
         alone = without_sharing(trained_with(experiment, CANDIDATES[0]))

@@ -37,7 +37,8 @@ def train_references(
     With `is_local`, they are means over the nodes' own test samples. There is no pooled score if the union of the
     samples is too large for one node.
     """
-    from gossamer.models.prepare import deal, job_of
+    from gossamer.models.prepare import deal
+    from gossamer.preparing import job_of
 
     try:
         alone = without_sharing(experiment)
@@ -82,7 +83,7 @@ def _pooled_job(job: Job, dealt: Dealt) -> Job | None:
 
 def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
     """Return the job of an experiment with one node, which starts from the weights of the first node of `job`."""
-    from gossamer.models.prepare import job_of
+    from gossamer.preparing import job_of
 
     with TemporaryDirectory(prefix="gossamer-") as folder:
         if experiment.model.node_weights is not None and job.starts is not None:

@@ -21,6 +21,7 @@ from gossamer.fleet.trial import study as fleet_study
 from gossamer.fleet.trial.study_file import FleetOutcome, load_fleet_study
 from gossamer.fleet.trial.study_report import FleetEnding
 from gossamer.fleet.weights.recorded_lessons import IDLE_APP
+from gossamer.preparing import prepare
 from gossamer.record import read_run
 from gossamer.trials import load_study
 from gossamer.trials.outputs import write_outputs
@@ -83,7 +84,7 @@ def paste(best: Path) -> None:
 
 def test_private_training_refuses_recordings() -> None:
     with pytest.raises(ExperimentError, match="windows overlap"):
-        models.prepare(experiment("train.dp_noise=1.0"))
+        prepare(experiment("train.dp_noise=1.0"))
 
 
 def test_an_experiment_takes_the_tables_that_it_lacks_from_the_fleet() -> None:
@@ -102,13 +103,13 @@ def test_the_digest_follows_the_samples_but_not_how_the_fleet_learns() -> None:
     write_traces(Path(), (8, 18))
     assert len({first, second, experiment().data.sha256}) == 3
     with pytest.raises(ExperimentError, match="data.sha256.*changed"):
-        models.prepare(experiment(f'data.sha256="{second}"'))
+        prepare(experiment(f'data.sha256="{second}"'))
 
 
 @pytest.mark.long
 def test_each_node_gets_the_lessons_of_its_board_and_no_window_crosses_the_split() -> None:
     write_traces(Path(), (*LESSONS_S, 69, 74))  # The traces are split at 70 s.
-    job = models.prepare(experiment())
+    job = prepare(experiment())
     (x0, y0), (x1, _), (x2, _) = job.shards
     assert len(x0) == len(x1) > 10 and len(x2) == 0
     # A byte is 128, plus 32 for each standard deviation. Board 0 lies 1.22 of them below the mean.
@@ -165,7 +166,7 @@ def test_a_run_of_version_0_10_repeats_and_opens_without_its_fleet() -> None:
 )
 def test_a_run_says_why_it_cannot_predict_a_fleet(old: str, new: str, reason: str) -> None:
     Path("levels.toml").write_text(FLEET.replace(old, new))
-    assert mentions(models.prepare(experiment()).warnings, "may not predict", reason, "study")
+    assert mentions(prepare(experiment()).warnings, "may not predict", reason, "study")
 
 
 @pytest.mark.long
@@ -200,7 +201,7 @@ def test_traces_without_labels_are_refused(
 )
 def test_options_that_do_not_suit_a_fleet_are_refused(override: str, pattern: str) -> None:
     with pytest.raises(ExperimentError, match=pattern):
-        models.prepare(experiment(override))
+        prepare(experiment(override))
 
 
 @pytest.mark.long
@@ -320,10 +321,10 @@ def test_a_trial_of_a_fleet_is_not_kept_if_a_trace_changes_while_it_runs(monkeyp
 def test_an_experiment_of_a_study_reads_copies_of_the_fleet_and_its_traces(tmp_path: Path) -> None:
     write_study("sim.toml", "")
     trial = load_study(Path("study.toml"), tmp_path / "mirror").trials[0]
-    before = models.prepare(trial.experiment).test_x
+    before = prepare(trial.experiment).test_x
     write_traces(Path(), (8, 18))
     Path("levels.toml").unlink()
-    assert np.array_equal(models.prepare(trial.on_copies).test_x, before)
+    assert np.array_equal(prepare(trial.on_copies).test_x, before)
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import dump, load_experiment
@@ -22,6 +21,7 @@ from gossamer.fleet.image.samples_file import dump_samples
 from gossamer.fleet.image.trained_on import TrainedOn
 from gossamer.fleet.image.weights_file import Given
 from gossamer.job import Job
+from gossamer.preparing import prepare
 from gossamer.record import read_run
 from gossamer.report import read_bursts
 from tests.archives import unpack
@@ -82,7 +82,7 @@ def _in_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def job(*overrides: str) -> Job:
-    return models.prepare(load_experiment("sim.toml", overrides))
+    return prepare(load_experiment("sim.toml", overrides))
 
 
 def rows_in(shard: tuple[np.ndarray, np.ndarray]) -> list[list[int]]:
@@ -108,7 +108,7 @@ def test_the_nodes_get_the_weights_and_their_scaling_unless_the_experiment_has_a
 
     write_project({"a": 4, "b": 3}, {"c": 5}, options="outlines = false\n", scaling=SCALING + 1)
     with pytest.raises(ExperimentError, match="the weights.* have changed"):
-        models.prepare(started.experiment)
+        prepare(started.experiment)
 
 
 def test_stand_ins_have_the_boards_share_of_a_batch_and_the_answers_of_the_weights() -> None:

@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 import gossamer as gs
-from gossamer import models
 from gossamer.cli import main
 from gossamer.experiment import load_experiment
 from gossamer.fleet.config.fleet import load_fleet
@@ -17,6 +16,7 @@ from gossamer.fleet.image.burst_plan import burst_length, effort
 from gossamer.fleet.image.bursts import burst_cautions
 from gossamer.fleet.protocol.journal import read_journal
 from gossamer.fleet.replay.replay import replay
+from gossamer.preparing import prepare
 from gossamer.report import read_bursts
 from gossamer.spec.constants import Block, Note
 from gossamer.spec.image import parse_image
@@ -125,7 +125,7 @@ def test_each_round_of_the_experiment_is_that_of_the_boards(rows, options, monke
         monkeypatch.setattr("gossamer.fleet.trial.setup.derived_ids", lambda count: tuple(range(count)))
     write_project(rows, options)
     experiment = load_experiment("sim.toml", ["experiment.nodes=" + str(max(2, len(rows)))])
-    plans, burst = models.prepare(experiment).round_plans, experiment.burst
+    plans, burst = prepare(experiment).round_plans, experiment.burst
     run = gs.run("sim.toml", set={"experiment.nodes": experiment.experiment.nodes}, show=False)
     folder = gs.try_fleet("fleet.toml", set={"fleet.trial.timed": False}, show=False).folder
     for board in range(len(rows)):
@@ -153,7 +153,7 @@ def test_the_timed_twin_scores_and_lasts_as_predicted():
     assert run.final_accuracy.mean() == pytest.approx(tried.accuracy, abs=0.02) and not run.warnings
     assert run.cost.seconds == pytest.approx((part.finished_ms - part.joined_ms) / 1000, rel=0.2)
     assert rounds_of(tried.folder, 0)[-1].local_steps == run.experiment.train.local_steps > 20
-    assert len(np.unique(models.prepare(run.experiment).test_x, axis=0)) == 899  # Two rows have the same bytes.
+    assert len(np.unique(prepare(run.experiment).test_x, axis=0)) == 899  # Two rows have the same bytes.
     assert run.cost.network == "ESP-NOW" and not run.cost.flash_erases.any()
 
 
@@ -203,7 +203,7 @@ def test_what_an_experiment_states_stays():
     assert not load_experiment("sim.toml", ["link.bandwidth_kbps=[100, 400]"]).radio.on
     ring = load_experiment("sim.toml", ["policy.name=mine.py:Counting"])
     assert (ring.burst.speakers, ring.plan().peers(0)[0].tolist()) == (None, [1, 2, 4, 5])
-    assert not mentions(models.prepare(ring).warnings, "predict")
+    assert not mentions(prepare(ring).warnings, "predict")
     dealt = load_experiment("sim.toml", ["data.partition=iid", "experiment.nodes=2", "data.samples_per_node=30"])
     assert (dealt.experiment.rounds, dealt.burst.speakers, dealt.burst.gain) == (20, None, 1)
 
@@ -246,11 +246,11 @@ def test_an_experiment_that_boards_cannot_run_gets_their_rounds_and_a_warning(ov
 @pytest.mark.long
 def test_rehearsal_is_named_where_it_matters():
     write_project([60] * 3, by_class=True)
-    assert mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict", "rehearse")
+    assert mentions(prepare(load_experiment("sim.toml")).warnings, "may not predict", "rehearse")
     write_project([200] * 3)
-    assert not mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict")
+    assert not mentions(prepare(load_experiment("sim.toml")).warnings, "may not predict")
     write_project([200, 30, 3])
-    assert not mentions(models.prepare(load_experiment("sim.toml")).warnings, "may not predict")
+    assert not mentions(prepare(load_experiment("sim.toml")).warnings, "may not predict")
 
 
 @pytest.mark.long

@@ -23,8 +23,8 @@ from gossamer.fleet.new.chips import fewer_samples_note
 from gossamer.fleet.new.from_run.files import write_fleet_file
 from gossamer.fleet.new.from_run.learning import Learning
 from gossamer.fleet.weights.starting import image_with_given, read_given
-from gossamer.models.kept import dump_kept
 from gossamer.results.inference_job import inference_job
+from gossamer.results.kept import dump_kept
 from gossamer.results.recorded import MODEL, Recorded
 from gossamer.util.details import as_details
 

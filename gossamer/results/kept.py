@@ -18,7 +18,8 @@ from gossamer.errors import RunError
 from gossamer.experiment import Experiment
 from gossamer.job import Job
 from gossamer.models.partition import evenly_spaced
-from gossamer.models.prepare import deal, job_of
+from gossamer.models.prepare import deal
+from gossamer.preparing import job_of
 from gossamer.util.formats import check_format
 from gossamer.util.interface import Interface
 from gossamer.util.packed import check_unpacked, unpacked_bytes
