@@ -7,7 +7,6 @@ import hashlib
 import importlib.util
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from difflib import get_close_matches
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -20,6 +19,7 @@ from gossamer.models.made import blobs, mnist_1d
 from gossamer.models.scaling import Scaling, standardized
 from gossamer.models.shapes import shapes
 from gossamer.util.installing import pip_install
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 _DISTRIBUTIONS = {"sklearn": "scikit-learn"}  # where a package is installed by another name
 
@@ -30,8 +30,7 @@ def load(name: str) -> Dataset:
     Raises: ExperimentError for another name, GossamerError where the file is missing or not the known one.
     """
     if name not in DATA_SETS:
-        near = get_close_matches(name, DATA_SETS, 1)
-        mend = f"did you mean {near[0]!r}?" if near else f"choose one of: {', '.join(DATA_SETS)}"
+        mend = did_you_mean(similar_names(name, DATA_SETS)) or f"choose one of: {', '.join(DATA_SETS)}"
         raise ExperimentError([Problem("", "data.set", f"there is no data set {name!r}", mend)])
     return DATA_SETS[name]()
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
 from fnmatch import fnmatchcase
 
 from gossamer.codegen.formats.channels import unmarked
@@ -13,6 +12,7 @@ from gossamer.codegen.ir import DType, Graph, ModelError, Tensor
 from gossamer.codegen.quantization.arithmetic import MOVES
 from gossamer.codegen.quantization.cycles import TYPES
 from gossamer.codegen.quantization.quantizer import type_of
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 
 
 @dataclass(frozen=True)
@@ -94,7 +94,7 @@ def _names(graph: Graph) -> dict[Tensor, str]:
 
 def _unknown(graph: Graph, place: str) -> ModelError:
     names = list(_names(graph).values())
-    near = [name for name in names if place in name][:3] or get_close_matches(place, names)
+    near = [name for name in names if place.casefold() in name.casefold()][:3] or similar_names(place, names, count=3)
     fix = "--cut list prints the operators' numbers and names"
     what = f"{place!r} is neither an operator's number nor the name of a layer or an input"
-    return ModelError(what, "--pin", f"did you mean {' or '.join(near)}? {fix}" if near else fix)
+    return ModelError(what, "--pin", joined_advice(did_you_mean(near, ""), fix))

@@ -13,7 +13,6 @@ import io
 import os
 import sys
 from collections.abc import Callable
-from difflib import get_close_matches
 from itertools import chain
 from typing import Annotated, Any, Final
 
@@ -22,9 +21,8 @@ import typer
 from gossamer import __version__
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 from gossamer.cli.groups.grouped_help import RunCommand
-from gossamer.cli.options import ERROR_EXIT, INTERRUPTED_EXIT, Commands
-
-_REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names what all its complaints are only from 0.28 on
+from gossamer.cli.options import ERROR_EXIT, INTERRUPTED_EXIT, REFUSED, Commands
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 # What `gossamer --help` lists, in this order: a function is a command, and a Typer is a group of commands.
 _COMMANDS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
@@ -51,19 +49,14 @@ def headings() -> dict[str, list[str]]:
 class _UnderHeadings(Commands):
     """List the commands under the headings of `_COMMANDS`, and suggest the group that a typed command is in."""
 
-    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        name = args[0]
-        try:
-            return super().resolve_command(ctx, args)
-        except _REFUSED as error:
-            paths = [
-                (group, inner) for group, command in self.commands.items() for inner in getattr(command, "commands", ())
-            ]
-            names = [*self.commands, *(inner for _, inner in paths)]
-            closest = get_close_matches(name, names, n=1, cutoff=0.82)  # allows a typo, but not a further word
-            if suggestions := [f"'gossamer {group} {inner}'" for group, inner in paths if inner in closest]:
-                error.message = f"No such command {name!r}. Did you mean {' or '.join(suggestions)}?"
-            raise
+    def similar_commands(self, name: str) -> list[str]:
+        paths = [
+            (group, inner) for group, command in self.commands.items() for inner in getattr(command, "commands", ())
+        ]
+        names = [*self.commands, *(inner for _, inner in paths)]
+        closest = similar_names(name, names, 0.82)  # allows a typo, but not a further word
+        in_groups = [f"gossamer {group} {inner}" for group, inner in paths if inner in closest]
+        return in_groups or super().similar_commands(name)
 
     def list_commands(self, ctx: Any) -> list[str]:
         return list(chain(*headings().values()))
@@ -146,9 +139,9 @@ def main(arguments: list[str] | None = None) -> int:
                 import gossamer.cli._run  # noqa: F401
         with showing_progress() if arguments is None else contextlib.nullcontext():
             return _app_for(given)(given or ["--help"], standalone_mode=False) or 0
-    except _REFUSED as error:
+    except REFUSED as error:
         context = getattr(error, "ctx", None)
-        text = error.format_message().rstrip(".")
+        text = _refusal(error)
         if any(argument.startswith("--junit") for argument in given):
             from gossamer.cli.verdicts import report_refusal
 
@@ -166,6 +159,14 @@ def main(arguments: list[str] | None = None) -> int:
         return _fail(describe_os_error(error))
     except MemoryError:
         return _fail("this computer ran out of memory; use smaller files, or fewer samples or nodes")
+
+
+def _refusal(error: Any) -> str:
+    """Return typer's complaint, with our own suggestion for an unknown option."""
+    if not hasattr(error, "possibilities") or error.ctx is None:
+        return str(error.format_message()).rstrip(".")
+    options = [name for one in error.ctx.command.get_params(error.ctx) for name in one.opts if name.startswith("--")]
+    return "; ".join(filter(None, (error.message, did_you_mean(similar_names(error.option_name, options, 0.7), ""))))
 
 
 def _fail(text: str) -> int:

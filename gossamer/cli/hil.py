@@ -21,6 +21,7 @@ from gossamer.runs.bench import BenchRequest, known_boards, missing_ports, power
 from gossamer.runs.progress import print_board
 from gossamer.spec.constants import SPEC_VERSION, SPEC_VERSION_PLAIN, WIRE_VERSION
 from gossamer.system import IS_WINDOWS, system
+from gossamer.util.suggestions import allowed_names, similar_names
 
 if TYPE_CHECKING:
     from gossamer.fleet.hardware.monitor import Keyboard
@@ -91,7 +92,9 @@ def check_modules(paths: Sequence[str], module: str) -> None:
     try:
         profile = Profile.of(module)
     except ValueError as error:
-        raise RunError("unknown module", f"--module {module}", f"allowed {', '.join(MODULES)}") from error
+        raise RunError(
+            "unknown module", f"--module {module}", allowed_names(MODULES, similar_names(module, MODULES))
+        ) from error
     for path in missing_ports(paths):
         raise RunError("does not exist", path, "list the boards with: gossamer board list")
     with _bench(paths) as bench:

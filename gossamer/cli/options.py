@@ -9,6 +9,9 @@ from typing import Annotated, Any, Final, override
 
 import typer
 
+from gossamer.util.suggestions import did_you_mean, similar_names
+
+REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names the base class of its errors only from 0.28 on.
 ERROR_EXIT = 2
 PARTED_EXIT = 1
 INTERRUPTED_EXIT = 130
@@ -98,7 +101,23 @@ class Commands(typer.core.TyperGroup):
                 _hide_type(parameter)
 
     @override
+    def similar_commands(self, name: str) -> list[str]:
+        """Return the commands to suggest for an unknown one."""
+        return similar_names(name, self.commands)
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find the command, or refuse its name with a suggestion."""
+        name = args[0]
+        try:
+            return super().resolve_command(ctx, args)
+        except REFUSED as error:
+            if not name.startswith("-"):
+                question = did_you_mean(self.similar_commands(name))
+                error.message = "; ".join(filter(None, (f"No such command {name!r}", question)))
+            raise
+
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
+        """Return a command, with its whole first paragraph as the short help."""
         command = super().get_command(ctx, cmd_name)
         if command is not None and command.help:
             command.short_help = command.help.partition("\n\n")[0]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from difflib import get_close_matches
 from typing import Any, Final
 
 from gossamer.util.settings import name_foreign
+from gossamer.util.suggestions import allowed_names, similar_names
 
 Key = tuple[str | int, ...]
 Finding = tuple[Key, str, str | None]
@@ -95,25 +95,20 @@ def explain_unknown(
     if key in _UNSUPPORTED:
         return key, f"unknown {noun}", _UNSUPPORTED[key]
     if choices:
-        return key, f"unknown {noun}", f"{_allowed(allowed, [])}; '{name}' is an option of {', '.join(choices)}"
-    close = get_close_matches(name, allowed, 1, 0.6)
-    close = close or [k for k in everywhere if k.partition(".")[2] == name][:1]
+        return key, f"unknown {noun}", f"{allowed_names(allowed, [])}; '{name}' is an option of {', '.join(choices)}"
+    close = similar_names(name, allowed)
+    close = close or [k for k in everywhere if k.partition(".")[2] == name.lower()][:1]
     elsewhere = {k.partition(".")[2]: k for k in everywhere}
-    close = close or [elsewhere[k] for k in get_close_matches(name, elsewhere, 1, 0.8)]
-    return key, f"unknown {noun}{_with_foreign(name)}", _allowed(allowed, close)
+    close = close or [elsewhere[k] for k in similar_names(name, elsewhere, 0.8)]
+    return key, f"unknown {noun}{_with_foreign(name)}", allowed_names(allowed, close)
 
 
 def explain_choice(key: Key, given: Any, allowed: Sequence[str]) -> Finding:
     """Report a value that is none of the allowed ones, and name the closest."""
     if given in allowed:  # a text, where they are numbers
         return key, f"is {_shown(given)}", f"write {given}, without quotes"
-    close = get_close_matches(str(given), allowed, 1, 0.5) if isinstance(given, str) else []
-    return key, f"is {_shown(given)}{_with_foreign(given)}", _allowed(allowed, close)
-
-
-def _allowed(allowed: Sequence[str], close: Sequence[str]) -> str:
-    text = f"allowed {', '.join(allowed)}"
-    return f"{text}; did you mean '{close[0]}'?" if close else text
+    close = similar_names(given, allowed, 0.5) if isinstance(given, str) else []
+    return key, f"is {_shown(given)}{_with_foreign(given)}", allowed_names(allowed, close)
 
 
 def _with_foreign(value: Any) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterator
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +12,7 @@ from gossamer.experiment._explain import Finding, explain_unknown
 from gossamer.experiment._sections import FaultsSection
 from gossamer.experiment.own_rules import names_rules, short, split
 from gossamer.experiment.setup import Setup
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 from gossamer.util.user_code import load_function
 
 _KEY = ("faults", "attack")
@@ -53,11 +53,9 @@ def complete_attack(faults: FaultsSection, folder: Path, may_run: bool) -> tuple
     elif faults.attack in ("flip", "noise"):
         return faults, [(_KEY, f"is {faults.attack!r}", f'write faults.lie = "{faults.attack}" instead')]
     elif faults.attack not in SHIPPED:
-        close = get_close_matches(str(faults.attack).lower(), SHIPPED, 1, 0.5)
+        close = similar_names(str(faults.attack), [*SHIPPED, "none"], 0.5)
         fix = f"choose {', '.join(SHIPPED)} or none, or write FILE.py:FUNCTION"
-        return faults, [
-            (_KEY, f"is {faults.attack!r}", f"did you mean {close[0]!r}? Otherwise {fix}" if close else fix)
-        ]
+        return faults, [(_KEY, f"is {faults.attack!r}", joined_advice(did_you_mean(close), fix))]
     try:
         function = load_attack(faults)
     except RunError as error:

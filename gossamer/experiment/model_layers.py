@@ -11,6 +11,7 @@ from gossamer.experiment.layers import LayerSection, SourcedLayer
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import Fault, Layer, Model, Shape, faults, faults_of_layer
 from gossamer.spec.tasks import task_of
+from gossamer.util.suggestions import allowed_names, similar_names
 
 Finding = tuple[tuple[str | int, ...], str, str | None]
 
@@ -83,7 +84,11 @@ def _task_options(task: Task, given: Mapping[str, Any]) -> tuple[float, ...]:
     for name, value in given.items():
         key = ("train", "task_options", name)
         if name not in defaults:
-            known = f"allowed {', '.join(defaults)}" if defaults else "remove it: the task has no options"
+            known = (
+                allowed_names(defaults, similar_names(name, defaults))
+                if defaults
+                else "remove it: the task has no options"
+            )
             raise MisfitError((key, f"is not an option of the task '{task.name.lower()}'", known))
         if isinstance(defaults[name], bool):
             if not isinstance(value, bool):
@@ -162,7 +167,7 @@ def _frozen(built: Model, model: ModelSection, train: TrainSection) -> set[int]:
             for place, name in enumerate(names):
                 if name not in named:
                     known = (
-                        f"allowed {', '.join(named)}"
+                        allowed_names(named, similar_names(name, named))
                         if named
                         else "name the layers, or give a number N for the last N layers"
                     )

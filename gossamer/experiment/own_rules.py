@@ -7,8 +7,7 @@ run's folder runs nobody's Python. Where the class itself is needed, as for a re
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
-from difflib import get_close_matches
+from collections.abc import Collection, Iterator, Mapping
 from importlib.util import decode_source
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, Self
@@ -21,6 +20,7 @@ from gossamer.experiment.editors import IN_FILE
 from gossamer.experiment.section import Section
 from gossamer.spec.constants import RULES_OPTIONS_MAX
 from gossamer.util.code_copy import CodeCopy
+from gossamer.util.suggestions import allowed_names, similar_names
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
@@ -48,7 +48,7 @@ def selects_rules(section: str, value: Any) -> bool:
     return names_rules(value) or (section == "policy" and isinstance(value, str) and value in METHODS)
 
 
-def other_choices(section: str, given: Any, mend: str) -> str:
+def other_choices(section: str, given: Any, mend: str, built_in: Collection[str]) -> str:
     """Add to the advice about an unknown name what else it may be, beside the built-in ones."""
     from gossamer.rules.methods import METHODS
 
@@ -57,8 +57,8 @@ def other_choices(section: str, given: Any, mend: str) -> str:
         return f"{mend}; {own}"
     if upgrade := _advice_on_attacks(given):
         return f'{upgrade}, and policy.name = "dpsgd" or a defence'
-    if close := get_close_matches(str(given).lower(), METHODS, 1, 0.8):
-        mend = f"{mend.partition('; did you mean')[0]}; did you mean {close[0]!r}?"
+    if close := similar_names(str(given), [*built_in, *METHODS], 0.8):
+        mend = allowed_names(built_in, close)
     return f"{mend}; {own}; or one of `gossamer experiment methods`"
 
 

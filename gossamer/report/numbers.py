@@ -56,7 +56,7 @@ def changes(comparison: Comparison) -> str:
     if not rounds or rounds == first.rounds == second.rounds:
         return text
     sent = (int(run.columns["bytes_sent"][:rounds].sum()) for run in (first, second))
-    return f"{text}; {common} with {_bytes_change(*sent)}, after {counted(rounds, 'round')} of both"
+    return f"{text}; at the last common round, after {counted(rounds, 'round')}, {common} with {_bytes_change(*sent)}"
 
 
 def _bytes_change(first: int, second: int) -> str:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Final
 
 from gossamer.errors import GossamerError
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 METHODS: Final[Mapping[str, str]] = {
     "push_sum": "push_sum.py:PushSum",
@@ -46,7 +46,6 @@ def source_of(name: str) -> str:
     Raises: GossamerError if there is no such method.
     """
     if name not in METHODS:
-        close = get_close_matches(name.lower(), METHODS, 1)
-        mend = f"did you mean {close[0]!r}?" if close else "`gossamer experiment methods` lists them"
+        mend = did_you_mean(similar_names(name, METHODS)) or "`gossamer experiment methods` lists them"
         raise GossamerError(f"there is no method {name!r}", None, mend)
     return f"{Path(__file__).resolve().with_name('methods').as_posix()}/{METHODS[name]}"

@@ -14,6 +14,7 @@ from gossamer.fleet.traces.rows import PINS
 from gossamer.testing.clock import Clock, milliseconds
 from gossamer.testing.history import LIGHT, Unread
 from gossamer.testing.levels import level_name
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 
 _RELEASE_MS: Final = 200  # This pause between two presses is short enough for the starters to count them together.
 _LINE_BYTES: Final = 255  # With its end, such a line fills the console's buffer.
@@ -391,6 +392,7 @@ class RunningBoard:
         classes = self._fleet.own.truths if is_truth else self._fleet.own.classes
         if name not in classes:
             fix = f"choose one of: {', '.join(map(repr, classes))}"
+            fix = joined_advice(did_you_mean(similar_names(str(name), classes)), fix)
             raise GossamerError(f"has no class {name!r}", str(self._fleet.path), fix)
         return classes.index(name)
 

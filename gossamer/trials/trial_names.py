@@ -14,6 +14,7 @@ from gossamer.experiment.public_rows import ARRAYS_PREFIX
 from gossamer.results.recipes import RUNS
 from gossamer.trials.combinations import Options, options_line
 from gossamer.trials.file import Study, Trial
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 
 _NAME_LETTERS: Final = 48
 _LISTED: Final = 12
@@ -43,6 +44,8 @@ def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | 
         choices = list(dict.fromkeys(getattr(trial, attribute) for trial in trials))
         if wanted not in choices:
             fix = f"choose one of {', '.join(map(repr, choices[:_LISTED]))}{', ...' if choices[_LISTED:] else ''}"
+            if isinstance(wanted, str):
+                fix = joined_advice(did_you_mean(similar_names(wanted, map(str, choices))), fix)
             problem = f"has several {what}s" if wanted is None else f"has no {what} {wanted!r}"
             raise GossamerError(problem, study.name, fix)
         trials = [trial for trial in trials if getattr(trial, attribute) == wanted]

@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from difflib import get_close_matches
 from enum import Enum, auto
 from typing import Any, Final
 from unicodedata import normalize
@@ -18,6 +17,7 @@ from numpy.typing import NDArray
 
 from gossamer.experiment import DataSection
 from gossamer.models.files.findings import Findings, LeftOut, UnreadableError
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 _LABEL: Final = "label"  # what data.label is if nothing is said
 _NAMES_AT_ENDS: Final = 12
@@ -240,9 +240,7 @@ def bare(column: str) -> str:
 
 def meant(name: str, names: Sequence[str]) -> str:
     """Suggest the column that a name may have meant."""
-    if near := get_close_matches(name, names, 1):
-        return f"did you mean {near[0]!r}?"
-    return f"it has {_listing(names)}"
+    return did_you_mean(similar_names(name, names)) or f"it has {_listing(names)}"
 
 
 def _listing(names: Sequence[str]) -> str:

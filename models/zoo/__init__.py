@@ -8,12 +8,12 @@ it was made). `models.train` and `models.quantize` make them.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Final
 
 from gossamer.errors import GossamerError
 from gossamer.models.zoo.samples import Samples, of_data_set, of_noise, of_patterns
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 __all__ = ["Entry", "Samples", "get", "names"]
 
@@ -105,7 +105,6 @@ def names() -> tuple[str, ...]:
 def get(name: str) -> Entry:
     """Return a model by name. Raises GossamerError for another name."""
     if name not in _ENTRIES:
-        near = get_close_matches(name, _ENTRIES, 1)
-        mend = f"did you mean {near[0]!r}?" if near else f"choose one of: {', '.join(_ENTRIES)}"
+        mend = did_you_mean(similar_names(name, _ENTRIES)) or f"choose one of: {', '.join(_ENTRIES)}"
         raise GossamerError(f"there is no model {name!r}", mend=mend)
     return _ENTRIES[name]

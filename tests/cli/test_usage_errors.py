@@ -97,6 +97,8 @@ def test_monitor_without_a_board_ends(monkeypatch: pytest.MonkeyPatch, capsys: p
         ("selftest", ["'gossamer board selftest'"]),
         ("flash", ["'gossamer fleet flash'", "'gossamer board flash'"]),
         ("boards", ["'board'"]),
+        ("RUN", ["'run'"]),
+        ("Selftest", ["'gossamer board selftest'"]),
         ("quantize-run", []),
     ],
 )
@@ -106,7 +108,7 @@ def test_a_command_without_its_group_is_refused_with_a_suggestion(
     assert main([typed, "--help"]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert mentions(line, f"error: No such command '{typed}'", *suggested, "--help")
-    assert ("Did you mean" in line) == bool(suggested)
+    assert ("did you mean" in line) == bool(suggested)
 
 
 @pytest.mark.long

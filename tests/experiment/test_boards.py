@@ -68,7 +68,7 @@ def test_a_group_without_a_node_is_reported(tmp_path: Path) -> None:
     [
         ('nodes = "0-3"\n[[boards]]\nnodes = "5, 3"', r"e.toml:21: boards\[1\].nodes: node 3 is also in boards\[0\]"),
         ('ram = "48k"\n[[boards]]\nram = "64k"', "name the nodes of all groups but one"),
-        ('module = "n16r9"', r"e.toml:19: boards\[0\].module: is 'n16r9'; allowed n4, .*did you mean"),
+        ('module = "n16r9"', r"e.toml:19: boards\[0\].module: is 'n16r9'; did you mean 'n16r\d'\? Allowed: n4, "),
         ('modul = "n4"', "unknown key.*did you mean 'module'"),
         ('ram = "8M"', "give external RAM as psram"),
         ("ram = 48", "a number without a unit counts bytes"),

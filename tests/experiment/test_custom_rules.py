@@ -80,7 +80,7 @@ def test_the_image_has_options_and_sizes(path: Path) -> None:
 @pytest.mark.parametrize(
     ("override", "said"),
     [
-        ("policy.segment=4", "policy.segment: unknown key; allowed segments, sends, bits"),
+        ("policy.segment=4", "policy.segment: unknown key; did you mean 'segments'? Allowed: segments, sends, bits"),
         ("schedule.patience=-1", "schedule.patience: "),
         ("schedule.patience=true", "schedule.patience: "),
         ("schedule.factor=0.5", "schedule.factor: "),

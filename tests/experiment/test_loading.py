@@ -173,11 +173,12 @@ def test_every_problem_is_reported_at_once_with_its_line(write) -> None:
         "3: experiment.seed: is -1; allowed >= 0",
         "1: experiment.rounds: is missing; add it to [experiment]",
         "5: experiment.roundz: unknown key; "
-        "allowed name, seed, nodes, rounds, eval_every, pace; did you mean 'rounds'?",
+        "did you mean 'rounds'? Allowed: name, seed, nodes, rounds, eval_every, pace",
         "11: model.layers[1]: is 0; allowed >= 1",
         "14: train.batch: is 8.5; allowed a whole number",
-        "18: policy.name: is 'dpgsd'; allowed gist, segmented_gossip, gossipfl, dpsgd, epidemic, topk, choco, fedavg, "
-        "local; did you mean 'dpsgd'?; or a class of yours, FILE.py:CLASS; or one of `gossamer experiment methods`",
+        "18: policy.name: is 'dpgsd'; did you mean 'dpsgd'? Allowed: gist, segmented_gossip, gossipfl, dpsgd, "
+        "epidemic, topk, choco, fedavg, local; "
+        "or a class of yours, FILE.py:CLASS; or one of `gossamer experiment methods`",
     ]
 
 
@@ -242,7 +243,7 @@ def test_odd_regular_graphs_are_refused(write) -> None:
 
 def test_a_key_of_another_section_is_pointed_out(write) -> None:
     (problem,) = problems(write(MINIMAL.replace("rounds = 30", "rounds = 30\nlocal_steps = 3")))
-    assert problem.endswith("did you mean 'train.local_steps'?")
+    assert "unknown key; did you mean 'train.local_steps'? Allowed: name, " in problem
 
 
 def test_files_that_are_not_experiments(tmp_path: Path, write) -> None:
@@ -390,7 +391,11 @@ def test_faults_become_absences_partitions_and_noise(write) -> None:
         ('at = "round 5"', 'at = "round 30"', "22: faults.event[0].at: is 'round 30'; allowed 'round 0' .. 'round 29'"),
         ('at = "round 5"', "at = 5", "22: faults.event[0].at: is 5; allowed a text in quotes"),
         ('at = "round 5"', 'at = "7"', "22: faults.event[0].at: is '7': not a valid time; write it like 'round 7'"),
-        ('do = "kill"', 'do = "kil"', "23: faults.event[0].do: is 'kil'; allowed kill, restart, pause, resume, "),
+        (
+            'do = "kill"',
+            'do = "kil"',
+            "23: faults.event[0].do: is 'kil'; did you mean 'kill'? Allowed: kill, restart, ",
+        ),
         ('do = "kill"', 'do = "kill"\nrate = 0.5', "24: faults.event[0].rate: kill has no such option; remove it"),
         (
             'do = "kill"',
@@ -416,7 +421,11 @@ def test_faults_become_absences_partitions_and_noise(write) -> None:
             "37: faults.event[4]: nothing to heal; add an earlier partition, corrupt_link",
         ),
         ("[faults.groups]", "[link]\nauth = false\n[faults.groups]", "37: faults.event[3].do: would go unnoticed"),
-        ("nodes = [4]", "nodes = [4]\nfor = 3", "33: faults.event[2].for: unknown key; allowed at, do, nodes, rate"),
+        (
+            "nodes = [4]",
+            "nodes = [4]\nfor = 3",
+            "33: faults.event[2].for: unknown key; did you mean 'factor'? Allowed: at,",
+        ),
     ],
 )
 def test_a_fault_that_cannot_be_is_refused(write, old: str, new: str, expected: str) -> None:

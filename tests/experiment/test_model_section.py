@@ -122,7 +122,11 @@ def test_the_resolved_text_loads_as_an_equal_experiment(write: Write, seed: int)
         ("kernel = 3,", "kernel = 0,", "11: model.layers[0].kernel: is 0; allowed >= 1"),
         ("kernel = 3,", "kernel = 2.5,", "11: model.layers[0].kernel: is 2.5: give one number, or [height, width]"),
         ("kernel = [3, 1]", "kernel = [3]", "12: model.layers[1].kernel: is [3]: give one number, or [height, width]"),
-        ('kind = "depthwise"', 'kind = "deepwise"', "12: model.layers[1].kind: is 'deepwise'; allowed dense, conv,"),
+        (
+            'kind = "depthwise"',
+            'kind = "deepwise"',
+            "12: model.layers[1].kind: is 'deepwise'; did you mean 'depthwise'?",
+        ),
         ('kind = "flatten"', 'kinds = "flatten"', "19: model.layers[8].kind: is missing; add it"),
         ("filters = 4", "filter = 4", "11: model.layers[0].filters: is missing; add it"),
         (
@@ -189,7 +193,7 @@ def test_mends_of_layers_speak_of_their_own_place(write: Write) -> None:
 
 def test_a_key_of_another_section_is_named_with_it(write: Write) -> None:
     (found,) = problems(write(TEXT.replace("lr = 0.5", "lr = 0.5\nalphas = 1.0")))
-    assert found.endswith("did you mean 'data.alpha'?")
+    assert "unknown key; did you mean 'data.alpha'? Allowed: " in found
 
 
 def test_an_optimizer_takes_its_own_options_only(write: Write) -> None:

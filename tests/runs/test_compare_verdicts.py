@@ -70,7 +70,7 @@ def test_different_lengths_come_first_and_the_run_that_ends_ahead_is_ahead(free,
     # In round 1, one of the two nodes is away: 3,000 + 2 x 3,013 bytes in two rounds, and 6,013 in each later one.
     for text in (page, printed.err):
         assert "+19.00 points with 2.3 times the bytes, after 2 and 4 rounds" in text
-        assert "-13.70 points with the same bytes, after 2 rounds of both" in text
+        assert "at the last common round, after 2 rounds, -13.70 points with the same bytes" in text
     assert "final accuracy -13.70" not in page + printed.err
     assert caveat in Path("both.xml").read_text("utf-8")
     assert gs.judge(gs.load("long"), equal_to="short").failures[0].startswith(caveat)

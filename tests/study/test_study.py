@@ -118,7 +118,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
         ([], "[1, 1]", "a repeated seed would repeat the same run"),
         ([], "true", "study.seeds: is true"),
         (["target = 1.5"], "2", "FILE:6: study.target: is 1.5; allowed <= 1"),
-        (["sed = 1"], "2", "FILE:6: study.sed: unknown key; allowed name, experiment, seeds"),
+        (["sed = 1"], "2", "FILE:6: study.sed: unknown key; did you mean 'seeds'? Allowed: name, experiment"),
         (
             ["[[case]]", 'name = "a"', "[[case]]", 'name = "a"'],
             "2",
@@ -127,7 +127,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
         (
             ["[[case]]", 'names = "a"'],
             "2",
-            "allowed name, experiment, place, set, grid; did you mean",
+            "did you mean 'name'? Allowed: name, experiment, place, set, grid",
         ),
         (["[[case]]"], "2", "FILE:6: case.0.name: is missing"),
         (["[grid]", '"link.los" = [0.1]'], "2", "link.los: unknown key"),

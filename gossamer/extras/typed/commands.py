@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import difflib
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, NamedTuple
+
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 from .encoding import TextEncoder
 from .errors import TypedError, WordingError
@@ -178,6 +179,5 @@ def wording_rows(wordings: Sequence[Wording], encoder: TextEncoder) -> list[tupl
     return [(wording.label, wording.features(encoder)) for wording in wordings]
 
 
-def _nearest(name: str, names: Collection[str]) -> str | None:
-    found = difflib.get_close_matches(name, sorted(names), 1)
-    return f"did you mean {found[0]!r}?" if found else None
+def _nearest(name: str, names: Collection[str]) -> str:
+    return did_you_mean(similar_names(name, sorted(names)))

@@ -9,6 +9,7 @@ from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment._load import Tables
 from gossamer.experiment.data_source import Stated
 from gossamer.fleet.as_data.tables import read_fleet, written_weights
+from gossamer.util.suggestions import joined_advice
 
 _DROPOUT: Final = ("dropout", "channel_dropout")
 _OR_RANDOM: Final = "to start from random weights instead, set data.fleet_weights = false"
@@ -32,7 +33,7 @@ def add_fleet_start(tables: Tables, path: Path, stated: Stated) -> None:
     try:
         model.setdefault("weights", str(cached_start(fleet)))
     except RunError as error:
-        mend = f"{error.mend}; {_OR_RANDOM}" if error.mend else _OR_RANDOM
+        mend = joined_advice(error.mend, _OR_RANDOM)
         raise ExperimentError([Problem(error.where or "", "", error.what, mend)]) from error
     if fleet.bursts and not stated.has_table("model"):  # Boards refine given weights without dropout.
         model["layers"] = [_without_dropout(layer) for layer in model["layers"]]

@@ -64,6 +64,7 @@ from gossamer.spec.constants import (
     Learner,
 )
 from gossamer.spec.learners import FleetLearner, learner_class
+from gossamer.util.suggestions import allowed_names, similar_names
 
 NODES: Final = 65534  # the most boards that a fleet can have
 PEERS_MAX: Final = 64
@@ -483,7 +484,8 @@ def check_fleet(fleet: FleetSection, model: Section | None) -> list[Finding]:
     elif len(set(map(class_crc, fleet.classes))) < classes:
         found.append((("fleet", "classes"), "has two names with the same CRC-32, which boards confuse", "rename one"))
     if fleet.background is not None and fleet.background not in fleet.classes:
-        found.append((("fleet", "background"), f"is {fleet.background!r}", f"allowed {', '.join(fleet.classes)}"))
+        fix = allowed_names(fleet.classes, similar_names(fleet.background, fleet.classes))
+        found.append((("fleet", "background"), f"is {fleet.background!r}", fix))
     if any(low == high for low, high in fleet.pairs):
         found.append(
             (("fleet", "links"), "links a board to itself", "name two boards in each, such as [[0, 1], [1, 2]]")

@@ -74,6 +74,7 @@ from gossamer.fleet.config.window_order import by_channel, reads_by_reading, was
 from gossamer.spec.constants import Learner
 from gossamer.spec.fronts import Backbone, SpeechEntry
 from gossamer.spec.learners import FleetLearner, learner_class, learner_named
+from gossamer.util.suggestions import allowed_names, similar_names
 
 _FLEET_DEFAULTS: Final = {"policy.max_norm": FLEET_MAX_NORM, "time.checkpoint_every": 1}  # Experiments have others.
 _SECTIONS: Final = [name for name in FleetConfig.model_fields if name != "name"]
@@ -394,7 +395,12 @@ class FleetLoader(OtherLoader):
     def _drop_unknown(self, tables: Tables) -> None:
         """Report and remove the sections and keys that a fleet does not have."""
         for unknown in [section for section in tables if section not in _SECTIONS]:
-            fix = "write [[fleet.actions]]" if unknown == "actions" else f"allowed name, {', '.join(_SECTIONS)}"
+            known = ["name", *_SECTIONS]
+            fix = (
+                "write [[fleet.actions]]"
+                if unknown == "actions"
+                else allowed_names(known, similar_names(unknown, known))
+            )
             self._note((unknown,), "is not a section of a fleet file", fix)
             del tables[unknown]
         for section, kind in self.own.items():

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from difflib import SequenceMatcher
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -28,6 +27,7 @@ from gossamer.fleet.config.board import (
     Sense,
 )
 from gossamer.util.settings import read_toml
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 DEFAULT_BOARD: Final = "xiao-esp32s3-sense"
 _KEY: Final = ("fleet", "board")
@@ -63,15 +63,12 @@ def suggest_boards(name: str) -> str:
     def plain(text: str) -> str:
         return re.sub(r"[^a-z0-9]|esp32|s3", "", text.lower())  # Most names share these parts.
 
-    def likeness(known: str) -> float:
-        if plain(name) and plain(name) in plain(known):
-            return 1 + len(plain(name)) / len(plain(known))
-        return SequenceMatcher(None, plain(name), plain(known)).ratio()
-
-    nearest = [known for known in sorted(_tables(), key=likeness, reverse=True)[:3] if likeness(known) >= 0.5]
+    boards = {plain(known): known for known in _tables()}
+    containing = sorted((known for known in boards if plain(name) and plain(name) in known), key=len)
+    nearest = [boards[known] for known in dict.fromkeys([*containing, *similar_names(plain(name), boards, 0.5, 3)])]
     describe = "describe the board in the fleet file, as docs/fleets/starters.md shows"
     if nearest:
-        return f"did you mean {' or '.join(nearest)}? If not, {describe}"
+        return f"{did_you_mean(nearest[:3], '')} If not, {describe}"
     return f"choose one of {', '.join(_tables())}, or {describe}"
 
 

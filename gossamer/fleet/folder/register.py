@@ -15,6 +15,7 @@ from gossamer.hil.bench import as_mac
 from gossamer.spec.constants import COORDINATOR
 from gossamer.util.files import write_whole
 from gossamer.util.settings import read_text, read_toml
+from gossamer.util.suggestions import joined_advice
 
 REGISTER: Final = "register.toml"
 EMPTY_REGISTER: Final = (
@@ -57,7 +58,7 @@ class Register:
                 fix = "correct it by keeping one MAC address for each number; `fleet flash` renumbers the other boards"
                 raise RunError("has a merge conflict, so two boards may have one number", str(path), fix) from error
             problem = error.problems[0]
-            fix = f"{problem.mend}; {_RESTORE}" if problem.mend else _RESTORE
+            fix = joined_advice(problem.mend, _RESTORE)
             raise RunError(problem.what, problem.where, fix) from error
         tables = {key: entry for key, entry in entries.items() if _is_table(entry)}
         entries |= {key: table["mac"] for key, table in tables.items()}

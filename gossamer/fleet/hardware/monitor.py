@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -20,6 +19,7 @@ from gossamer.fleet.hardware.console import RUNS, for_owner
 from gossamer.fleet.twin.log_lines import in_plain_words
 from gossamer.hil import Port
 from gossamer.link.lines import Stream
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 _LINE_BYTES_MAX: Final = 4096
 
@@ -91,8 +91,8 @@ class Keyboard:
                 self._chosen = chosen[1]
                 return f"teaching board {self._chosen}" if self._chosen in boards else self._absent(boards)
             if not ((self._can_undo and line == "undo") or (self._can_forget and re.fullmatch(r"forget \d+", line))):
-                close = difflib.get_close_matches(line, self._lessons, 1)
-                return f"{line!r} is not a class; did you mean {close[0]!r}?" if close else self.help
+                close = similar_names(line, self._lessons)
+                return f"{line!r} is not a class; {did_you_mean(close)}" if close else self.help
         # Without a choice the only board is meant. Once it was taught, another one never silently takes its place.
         self._chosen = self._chosen or (next(iter(boards)) if len(boards) == 1 else None)
         if self._chosen not in boards:

@@ -25,6 +25,7 @@ from gossamer.fleet.traces.targets import full_rows
 from gossamer.models import Dataset
 from gossamer.models.files import ONE_NUMBER, Findings, Remedies, bare, files_below, first_cells, read_noting
 from gossamer.spec.fronts.rows import row_readings
+from gossamer.util.suggestions import joined_advice
 
 _COUNTS_MAX: Final = 32767
 _SPREAD_MIN: Final = 8  # A column with a smaller deviation in counts loses much of its signal to rounding.
@@ -89,7 +90,9 @@ def _more_telling(as_traces: RunError, as_samples: RunError, folder: Path) -> Ru
     if not isinstance(as_traces, ColumnsError) or as_samples.where == str(folder) or "no value" in as_samples.what:
         return as_traces
     if "there is no column 'label'" in as_samples.what:
-        fix = f"{as_traces.mend}; if each row is a sample, name the column of its class in fleet.traces.label"
+        fix = joined_advice(
+            as_traces.mend, "if each row is a sample, name the column of its class in fleet.traces.label"
+        )
         return RunError(as_traces.what, as_traces.where, fix)
     return as_samples
 

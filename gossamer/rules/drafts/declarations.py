@@ -6,7 +6,6 @@ import ast
 import inspect
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from difflib import get_close_matches
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Final
@@ -18,6 +17,7 @@ from gossamer.rules.errors import RulesProblem
 from gossamer.rules.reading.scored import scored_mistake
 from gossamer.rules.reading.texts import ClassText, problem_at
 from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, PACKS, PLANS, YIELDING
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 _OF_SCHEDULES: Final = ("begin_round", "see_gradient", "see_loss")
 _SIZES: Final = ("peers", "nodes", "parameters", "layers")
@@ -66,7 +66,7 @@ class Declarations:
         for name, (source, at) in self.usage.assigned.items():
             meant = _MEANT.get(name.lower())
             if meant and meant != name and name not in {*self.usage.mentioned, *self.fields}:
-                yield source.problem(at, f"nothing reads `{name}`, so it has no effect", f"did you mean `{meant}`?")
+                yield source.problem(at, f"nothing reads `{name}`, so it has no effect", did_you_mean([meant], "`"))
 
     def _wrong(self, name: str | None, what: str, mend: str) -> RulesProblem:
         return problem_at([self.text], name, what, mend)
@@ -77,9 +77,9 @@ class Declarations:
             if name in (*FACTS, "w", "start") and name not in OF_DRAFTS:
                 yield self._wrong(name, f"`{name}` is already a built-in name of the node", "choose another name")
             elif isinstance(value, FunctionType) and name not in (*ENTRIES, *PLANS, *self.usage.mentioned):
-                near = get_close_matches(name, [*ENTRIES, *PLANS], 1, 0.8)
+                near = similar_names(name, [*ENTRIES, *PLANS], 0.8)
                 if near and near[0] not in members:
-                    yield self._wrong(name, f"nobody calls `{name}`", f"did you mean `{near[0]}`?")
+                    yield self._wrong(name, f"nobody calls `{name}`", did_you_mean(near, "`"))
         own = self.usage.assigned.keys() - {*FACTS, *ARRAYS}
         if what := scored_mistake(self.cls, self.fields, self.usage.mentioned, own):
             yield self._wrong("scored", *what)

@@ -7,7 +7,6 @@ import copy
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from difflib import get_close_matches
 from types import FunctionType
 from typing import Any, Final
 
@@ -31,6 +30,7 @@ from gossamer.rules.reading.texts import ClassText, Text, called_names, find_tex
 from gossamer.rules.reading.typer import Rewrites, Typer
 from gossamer.rules.table import ENTRIES, PLANS, YIELDING
 from gossamer.rules.whole.ranges import Ranges
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 SETTINGS: Final = ("everybody", "parts", "indexed")  # of the class, which are no constants for its methods
 EARLIER_SCHEDULE: Final = "schedule of 0.24"  # a role; up to that release, no node called its `see_gradient`
@@ -233,9 +233,9 @@ class _ClassReader:
                 if name not in (*PLANS, *SETTINGS, *_PYTHONS) and is_the_nodes(name):
                     self._wrong_line(name, f"`{name}` is already a built-in name of the node", "choose another name")
                 elif isinstance(value, FunctionType) and name not in (*reached, *ENTRIES, *PLANS):
-                    near = get_close_matches(name, [*(ENTRIES.keys() - YIELDING), *PLANS], 1, 0.8)
+                    near = similar_names(name, [*(ENTRIES.keys() - YIELDING), *PLANS], 0.8)
                     if near and not hasattr(self._cls, near[0]):
-                        self._wrong_line(name, f"nobody calls `{name}`", f"did you mean `{near[0]}`?")
+                        self._wrong_line(name, f"nobody calls `{name}`", did_you_mean(near, "`"))
 
     def _wrong_line(self, name: str | None, what: str, mend: str) -> None:
         """Report a mistake at the line where the class, or its member, begins."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 import ast
 import builtins
 from collections.abc import Sequence
-from difflib import get_close_matches
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.rules.declare import TYPE_NAMES, Array
 from gossamer.rules.tree import Expr
+from gossamer.util.suggestions import did_you_mean, similar_names
 
 
 class Nothing:
@@ -67,8 +67,7 @@ def text_of(at: ast.AST) -> str:
 
 def suggest(name: str, known: Sequence[str], otherwise: str) -> str:
     """Return a "did you mean" hint with the closest known name, or `otherwise` if none is close."""
-    close = get_close_matches(name, known, 1, 0.65)
-    return f"did you mean `{close[0]}`?" if close else otherwise
+    return did_you_mean(similar_names(name, known, 0.65), "`") or otherwise
 
 
 def keyword(n: ast.AST) -> str:

@@ -13,6 +13,7 @@ from gossamer.runs.judging.figures import FIGURE_THRESHOLDS, Figures, check_figu
 from gossamer.runs.judging.thresholds import Thresholds
 from gossamer.runs.judging.verdict import FAILED_EXIT, Check, Verdict
 from gossamer.trials import Study, grouped, in_line
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 from gossamer.util.text import counted
 
 
@@ -30,6 +31,7 @@ def check_cases(study_name: str, known: Sequence[str], thresholds: Thresholds, c
     for name in cases:
         if name not in known:
             mend = f"choose among {', '.join(map(repr, dict.fromkeys(known)))}"
+            mend = joined_advice(did_you_mean(similar_names(name, known)), mend)
             raise GossamerError(f"the study {study_name} has no case {name!r}", "--case", mend)
 
 

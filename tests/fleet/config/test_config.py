@@ -53,7 +53,7 @@ def test_a_misspelled_front_end_is_the_only_error(file: Path) -> None:
     with pytest.raises(ExperimentError) as caught:
         load_fleet(file)
     (line,) = str(caught.value).splitlines()
-    assert "fleet.front.kind: is 'mell'" in line and line.endswith("did you mean 'mel'?")
+    assert "fleet.front.kind: is 'mell'; did you mean 'mel'? Allowed: " in line
 
 
 def test_another_policy_keeps_the_default_bits(file: Path) -> None:

@@ -36,6 +36,7 @@ from gossamer.spec.front import to_bytes
 from gossamer.spec.fronts.rows import ROW_FEATURES_MAX
 from gossamer.spec.nn import Network, blocks, forward
 from gossamer.util.details import Detail, as_details
+from gossamer.util.suggestions import joined_advice
 from gossamer.util.text import counted
 
 _LOSS_NOTED: Final = 0.01
@@ -93,7 +94,7 @@ def write_run_project(
 def _fix_for(error: ExperimentError) -> str | None:
     first = error.problems[0]
     if first.key.startswith(("policy", "schedule")):
-        return f"{first.mend}; {OWN_FLEET}" if first.mend else OWN_FLEET
+        return joined_advice(first.mend, OWN_FLEET)
     return first.mend
 
 

@@ -42,6 +42,7 @@ from gossamer.models.files import (
 )
 from gossamer.util.files import split_name
 from gossamer.util.memory import check_memory
+from gossamer.util.suggestions import joined_advice
 from gossamer.util.text import counted
 
 _REMEDIES: Final = replace(Remedies.for_classes(str), for_decimal_mark="save it with a point as its decimal mark")
@@ -88,7 +89,9 @@ def _find_signals(given: Sequence[Path], request: Request, say: Callable[[str], 
     except RunError as error:
         is_table = isinstance(error, NotRecordingsError) or labels_beside(largest, request.label)
         if not is_table and _is_recording(largest, request):
-            raise RunError(error.what, error.where, f"{error.mend}; if each row is a sample, add --as rows") from error
+            raise RunError(
+                error.what, error.where, joined_advice(error.mend, "if each row is a sample, add --as rows")
+            ) from error
         if headers.names_motion(first_cells(largest)):
             say(f"note: each row is taken for a sample, because the files do not read as recordings: {error}")
         return None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import json
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
@@ -14,6 +13,7 @@ from gossamer.errors import RunError
 from gossamer.fleet.traces.importing.cutting import spread
 from gossamer.fleet.traces.importing.target import NORMAL, Example, Notes, Sense, Target
 from gossamer.util.files import split_name
+from gossamer.util.suggestions import did_you_mean, similar_names
 from gossamer.util.text import counted
 
 _GROUPS_MAX: Final = 16  # more people than this share the boards, unless the user asks for more boards
@@ -134,7 +134,7 @@ def _of_classes(examples: Sequence[Example], target: Target, where: str, notes: 
         raise RunError(what, where, f"write classes = {found} in the fleet file, or use --class NAME=PATTERN")
     absent = [name for name in classes if name not in counts]
     for name in (name for name in counts if name not in classes):
-        hint = "".join(f"; is it {near!r}?" for near in difflib.get_close_matches(name, absent, 1))
+        hint = f"; {did_you_mean(near)}" if (near := similar_names(name, absent)) else ""
         what = (
             f"{name!r} is not in fleet.classes, "
             f"so its {counted(counts[name], 'example')} are treated as belonging to no class"
