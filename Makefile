@@ -87,6 +87,7 @@ generated: setup-dev ## Check that generated files are up to date
 	python -m gossamer.codegen._tools.vector_unit --check
 	python -m gossamer.codegen._tools.operator_tables --check
 	python -m gossamer.codegen._tools.source_lists --check
+	python -m gossamer.fleet.protocol.line_header --check
 	python -m gossamer.cli.reference --check
 
 docs: ## Build the documentation site in build/docs/site; fail on a broken link
@@ -101,6 +102,7 @@ format: setup-dev ## Lay out Python and C, and write generated files
 	python -m gossamer.codegen._tools.vector_unit
 	python -m gossamer.codegen._tools.operator_tables
 	python -m gossamer.codegen._tools.source_lists
+	python -m gossamer.fleet.protocol.line_header
 	clang-format -i $(FIRMWARE_C)
 	python -m gossamer.cli.reference
 

@@ -1,7 +1,6 @@
 """Write `firmware/node/base/gs_spec.h` from `gossamer/spec/constants.py`, so that both forms share one set of numbers.
 
 `gs_task.c`, the table of the tasks, is written from there, too, and `gs_flash_times.h` from `util/flash_chip.py`.
-`gs_line_messages.h` comes from `gossamer/fleet/protocol/messages.py`.
 
 Run: python -m gossamer.codegen._tools.spec_headers [--check]
 """
@@ -14,7 +13,6 @@ from collections.abc import Iterable, Iterator
 from enum import IntEnum, IntFlag
 
 from gossamer.codegen._tools.generated import keep
-from gossamer.codegen._tools.line_header import LINE_HEADER, line_header
 from gossamer.native import FIRMWARE
 from gossamer.rules.scores import SCORES, ScoreSource, ScoreTerm
 from gossamer.spec import constants
@@ -230,7 +228,6 @@ def _flash_times() -> str:
 def main() -> int:
     """Write the files, or check that they are up to date."""
     texts = {HEADER: header(), _TASK_TABLE: task_table(), _FLASH_TIMES: _flash_times()}
-    texts[LINE_HEADER] = line_header()
     return keep("spec_headers", texts, __doc__)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -44,7 +44,10 @@ def named_fleet(data: Any) -> str | None:
 
 
 class DataSource(Protocol):
-    """The steps of an experiment that its data source takes part in, in their order. All raise GossamerError."""
+    """What a data source does for an experiment, in the order of its steps. All methods raise GossamerError."""
+
+    def load(self, path: Path, overrides: Sequence[str]) -> Any:
+        """Return the source's own settings, for users' scripts. Their type is unknown to the core."""
 
     def add_defaults(self, tables: Tables, path: Path, *, may_run: bool) -> bool:
         """Add the source's settings where the experiment has none. Return False for a run's complete record."""

@@ -14,6 +14,7 @@ from gossamer.experiment import Experiment
 from gossamer.fleet.as_data.from_weights import add_fleet_start
 from gossamer.fleet.as_data.planning import add_burst_plan
 from gossamer.fleet.as_data.tables import add_fleet_defaults, load_sampled_fleet, read_fleet, sampled_digest
+from gossamer.fleet.config.fleet import load_fleet
 from gossamer.fleet.config.inputs import input_files
 from gossamer.fleet.config.weights import layer_options
 from gossamer.fleet.config.window_order import REORDERED, reads_by_reading
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 class FleetSource:
     """The `DataSource` of fleet files. Loading an experiment imports neither the boards nor the studies."""
 
+    load = staticmethod(load_fleet)
     add_defaults = staticmethod(add_fleet_defaults)
     add_start = staticmethod(add_fleet_start)
     add_plan = staticmethod(add_burst_plan)
