@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from pathlib import Path
+from functools import cached_property
 from typing import Any, Final
 
 from gossamer.errors import NodeLostError
@@ -19,7 +19,6 @@ from gossamer.job import Job
 from gossamer.link import Carrier, Patience
 from gossamer.link.lines import Lines
 from gossamer.link.remote_place import RemotePlace
-from gossamer.place import Tell, tell_nobody
 from gossamer.util.broker import Address
 
 IDF_CLOCK_MHZ: Final = 240  # as sdkconfig.defaults sets it
@@ -30,19 +29,15 @@ class NetworkedPlace(RemotePlace):
 
     window_frames = BROKER_WINDOW_FRAMES
 
-    def __init__(
-        self,
-        job: Job,
-        run_dir: Path,
-        route: RouteSection,
-        key: bytes,
-        patience: Patience | None = None,
-        tell: Tell = tell_nobody,
-        address: Address | None = None,
-    ) -> None:
-        patience = patience or replace(board_patience(job), timeout_s=route.patience_s)
-        super().__init__(job, run_dir, route, key, patience, tell, address)
-        self._explained_lines: Counter[int] = Counter()  # How much of a node's log an earlier loss has used.
+    @staticmethod
+    def _default_patience(job: Job, route: RouteSection) -> Patience:
+        """Allow for the time that a board may be computing."""
+        return replace(board_patience(job), timeout_s=route.patience_s)
+
+    @cached_property
+    def _explained_lines(self) -> Counter[int]:
+        """The number of lines of each node's log that earlier losses have used."""
+        return Counter()
 
     @property
     def facts(self) -> dict[str, Any]:

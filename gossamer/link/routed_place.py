@@ -23,10 +23,15 @@ class RoutedPlace(LinePlace):
         self, job: Job, run_dir: Path, route: RouteSection, patience: Patience | None = None, tell: Tell = tell_nobody
     ) -> None:
         is_virtual = route is job.experiment.emu and job.experiment.has_virtual_clock
-        super().__init__(job, run_dir, patience or Patience(route.patience_s), tell, is_virtual=is_virtual)
+        super().__init__(job, run_dir, patience or self._default_patience(job, route), tell, is_virtual=is_virtual)
         self.tolerant = route.on_loss == "continue"
         self._route = route
         self._mqtt: MqttCarrier | None = None
+
+    @staticmethod
+    def _default_patience(job: Job, route: RouteSection) -> Patience:
+        """Return how long a node may be silent."""
+        return Patience(route.patience_s)
 
     def carry(self, lines: Lines) -> Carrier:
         """Shape the links, and lead frames through a broker, as the experiment says."""
