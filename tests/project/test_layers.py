@@ -40,9 +40,9 @@ print(*sys.modules)
 # A warm run of a built-in policy on a built-in data set imports no module whose name begins with one of these.
 UNNEEDED = (
     *("cffi", "pycparser", "rich", "serial", "paho", "ssl", "starlette", "yaml", "cryptography"),
-    *(f"gossamer.{name}" for name in "_api _study _extras codegen fleet hil live toolchain twin_emu".split()),
-    *(f"gossamer.rules.{name}" for name in "program node _reading _arrays _c. _python _drafts".split()),
-    *(f"gossamer.report.{name}" for name in "_bursts _review _guesses".split()),
+    *(f"gossamer.{name}" for name in "api trials extras codegen fleet hil live toolchain twin_emu".split()),
+    *(f"gossamer.rules.{name}" for name in "program node reading arrays c. python drafts".split()),
+    *(f"gossamer.report.{name}" for name in "bursts review guesses".split()),
     *("gossamer.models.files", "gossamer.twin_sim.lockstep", "gossamer.twin_sim.events", "gossamer.link.free"),
 )
 SLOW_PACKAGES = {"scipy", "sklearn", "matplotlib", "pandas", "pyarrow"}
