@@ -7,6 +7,10 @@ sketches. The same rows are dealt to the teachers of each case, and an untaught 
 lesson, or 150 s with walls or failures. `agreed` is the time from that lesson until the last board took the
 result that all boards end with. If the untaught board has no result when it is scored, that run is left out of the mean
 accuracy, and the line says so.
+
+The results leave out `vowel`, which has too few rows. The constants of turns were chosen on the training rows
+(--validate) of `robot`, `phase` and `glove`. The seconds count from when the last lesson is due, and boards take a few
+more to store a whole table.
 """
 
 from __future__ import annotations

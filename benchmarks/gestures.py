@@ -5,6 +5,16 @@ Run: python benchmarks/gestures.py DATA [--forth FOLDER] [--seeds 3] [--network 
 DATA has the folders `wands` and `makers/gestures` of tests/outside.toml. FOLDER is a checkout of
 github.com/spl-icsforth/FORTH_TRACE_DATASET, of which the right wrists of participants 8 to 10 are played. Projects are
 made as by `gossamer new`, and every board's figure comes from the firmware. docs/results/senses.md has the results.
+
+All everyday movement comes from other sensors than the gestures, and is resampled. The forest learns the gestures and
+their pauses, and its false alarms are counted on adjoining windows. `new` trains with BLAS, so its weights depend on
+the PC's processor. With the default seed, a board finds 60 of the 65 gestures with OpenBLAS's kernels for AVX2, which
+gave the results, and 61 with some others.
+
+The ten gestures are Stephan Tietz's UHH-IMU-gestures, and the handling is from x-io Technologies' Fusion, both under
+the MIT License. The walking is from Daily and Sports Activities (Barshan and Altun, UCI Machine Learning Repository, CC
+BY 4.0). FORTH-TRACE is by Karagiannaki, Panousopoulou and Tsakalides ("A Benchmark Study on Feature Selection for Human
+Activity Recognition", UbiComp 2016).
 """
 
 from __future__ import annotations

@@ -6,6 +6,18 @@ workloads.py defines the workloads, and docs/results/speed.md has the results. O
 on one core. A turn's result is the CPU time of its median round, and the best turn counts. JAX and PyTorch try several
 forms in the first turn, and repeat the fastest. The benchmark fails if any form strays from Gossamer's weights in the
 first two rounds or from its final accuracy, or if the other checkout's final weights have other bits.
+
+JAX and PyTorch get Gossamer's graph, first weights, batches, random draws and lost frames, and PyTorch runs only the
+workloads that average whole models. Their median node's weights must match ours within 0.3 % of the distance moved in
+the first round and 3 % after the second, and their final accuracy within one point. They may reorder and fuse
+operations, and compute a full graph's mean only once. Gossamer also draws the batches and computes checksums of the
+weights. Its nodes each add a full graph's models in their own order, and Gist must sort to add up importance. In a
+rule, long sums of terms that are not negative are added in parallel with the same bits, but others stay serial.
+
+Compiling and the final test are not timed. The colour pictures are MNIST's digits on a noisy background, so that no
+input is zero. The sizes to which no kernel was tuned are `deep large-batch narrow odd-cnn odd-topk`, and the classes
+that send their own arrays are `two-vectors small-two-vectors indices wide-indices`. The last spends most of its time
+sorting.
 """
 
 from __future__ import annotations

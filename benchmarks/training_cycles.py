@@ -1,6 +1,8 @@
 """Model the cycles of a node's local steps and test on the ESP32-S3, with and without GS_TUNED (docs/results/speed.md).
 
 Run: python benchmarks/training_cycles.py [EXPERIMENT.toml ...] [--functions] [--calibration-set]
+
+It trains on the test samples in their stored order. Samples that are sorted by class can take a tenth fewer cycles.
 """
 
 from __future__ import annotations

@@ -5,6 +5,16 @@ Their graph, training loop, attacks and aggregation rules run in float64 on the 
 batches. The Gaussian attack draws its own noise. One seed takes about five minutes.
 
 Run: python benchmarks/two_castles.py CHECKOUT [--seed 1]
+
+With seed 1, 20 of the 25 cells agree within one point, and 11 within 0.1. The mean under sign flipping, the median
+under isolation, and clipping under ALIE differ by 3 to 8 points. These runs amplify rounding errors: a learning rate of
+0.9000001 instead of 0.9 moves our results by 2 to 9 points. With `data.set = "mnist"`, whose pixels range from 0 to 1
+instead of -1 to 1, all three agree within 0.1 points. Clipping under the Gaussian attack differs by 5 points, since
+each program draws its own noise. Clipping without attack differs by 8, because the degrees are then unequal, and the
+authors use Metropolis weights where our rules use equal ones.
+
+IOS under sign flipping reaches 89.1, 35.0 and 37.5 % with our three seeds, and 89.2, 24.2 and 27.2 % in the authors'
+program. Our last two are still near 53 % after 2,000 rounds.
 """
 
 from __future__ import annotations

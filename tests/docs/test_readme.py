@@ -9,6 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+import gossamer
 from gossamer.cli import main
 from tests.docs.tutorials import follow_text
 from tests.emu.conftest import chain, daemon  # noqa: F401
@@ -58,38 +59,53 @@ def test_the_demo_ends_with_the_shown_summary(clone):
         assert (clone / "runs" / file).is_file()
 
 
+@pytest.fixture(scope="module")
+def ported(tmp_path_factory):
+    """A clone in which the draft and its port have run."""
+    folder = tmp_path_factory.mktemp("ported")
+    shutil.copytree(ROOT / "examples", folder / "examples")
+    output = follow_text(between("## Draft an algorithm", "## Run it").replace(ACTIVATE, ""), folder)
+    assert "warning:" not in output
+    assert [gossamer.load(folder / "runs" / name).untranslated for name in ("draft", "c")] == [("FedProx",), ()]
+    return folder
+
+
+@pytest.mark.long
+def test_the_check_names_what_the_port_has_changed(ported, capsys):
+    experiment = str(ported / "examples/fedprox.toml")
+    assert main(["experiment", "check", experiment, "--set", "policy.name=draft.py:FedProx"]) == 2
+    assert set(re.findall(r"draft\.py:\d+: [^`]*`(\w+)`", capsys.readouterr().err)) == {"anchor"}
+    port = (ported / "examples/rules/fed_prox.py").read_text("utf-8")
+    assert "self.start" in port and "anchor" not in port
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("chain")
-def test_the_commands_take_an_algorithm_to_emulators_and_boards(clone):
-    steps = between("## Write an algorithm", "## Let boards").replace(ACTIVATE, "")
-    assert "omit `--set`" in steps and "add `--virtual 8`" in steps
-    output = follow_text(steps.replace(DOCKER, "").replace(" --on hil ", " --on hil --virtual 8 "), clone)
+def test_the_commands_take_the_port_to_emulators_and_boards(ported):
+    steps = between("## Run it", "## Let boards")
+    assert "omit the first `--set`" in steps and "add `--virtual 8`" in steps
+    output = follow_text(steps.replace(DOCKER, "").replace(" --on hil ", " --on hil --virtual 8 "), ported)
     assert "warning:" not in output and output.count("passed: the same bits") == 2
 
 
 @pytest.mark.long
 @pytest.mark.usefixtures("chain", "daemon")
-def test_the_cluster_runs_in_docker(clone):
-    steps = between("## Write an algorithm", "## Flash boards").replace(ACTIVATE, "")
-    assert DOCKER in steps and "warning:" not in follow_text(steps, clone)
-    assert ElementTree.parse(clone / "runs/cluster.xml").getroot().get("failures") == "0"
+def test_the_cluster_runs_in_docker(ported):
+    steps = between("## Run it", "## Flash boards")
+    (ported / "runs/cluster.xml").unlink(missing_ok=True)
+    assert DOCKER in steps and "warning:" not in follow_text(steps, ported)
+    assert ElementTree.parse(ported / "runs/cluster.xml").getroot().get("failures") == "0"
 
 
 @pytest.mark.long
-def test_a_fleet_learns_the_digits_of_the_run(clone):
-    simulate = between("## Write an algorithm", "## Run it").replace(ACTIVATE, "")
+def test_a_fleet_learns_the_digits_of_the_run(ported):
     new = re.search("`(gossamer new digits .*?)`", README)[1]
     then = "".join(f"{line}\n" for line in code_lines(README) if "wand/" in line).replace("wand/", "digits/")
-    output = follow_text(f"{simulate}```console\n$ {new}\n{then}```", clone)
+    output = follow_text(f"```console\n$ {new}\n{then}```", ported)
     right, rows = map(int, re.findall(r"never taught.*? (\d+) of (\d+)", output)[-1])
     assert "warning:" not in output and right / rows > 0.85  # Each teacher has only four of the ten digits.
-    assert "fed_prox.py:FedProx" in (clone / "digits/fleet.toml").read_text("utf-8")
-    assert (clone / "libraries/digits_fleet/library.properties").is_file()
-
-
-def test_the_shown_algorithm_is_that_of_its_file():
-    shown = between("```python", "```").split()
-    assert (ROOT / "examples/rules/fed_prox.py").read_text("utf-8").split()[-len(shown) :] == shown
+    assert "fed_prox.py:FedProx" in (ported / "digits/fleet.toml").read_text("utf-8")
+    assert (ported / "libraries/digits_fleet/library.properties").is_file()
 
 
 def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
@@ -99,18 +115,12 @@ def test_the_gestures_have_lines_of_their_tutorial_in_their_order():
 
 
 def test_the_results_have_the_figures_of_their_sections():
-    rows = re.findall(r"^\| \[.*?\]\((\S+)\).*? \| (.*) \|$", between("## Results", "| [lessons]"), re.MULTILINE)
+    rows = re.findall(r"^\| \[.*?\]\((\S+)\).*? \| (.*) \|$", between("## Results", "## Limits"), re.MULTILINE)
     assert len(rows) >= 6
     for address, result in rows:
         assert set(numbers(result)) <= set(numbers(section(address))), address
     page = (ROOT / "docs/results/real-boards.md").read_text("utf-8")
     assert sorted(numbers(between("Our simulation ends", "\n"))) == sorted(numbers(between("DFA ends", "A test", page)))
-
-
-def test_the_lessons_have_whole_rows_of_their_section():
-    rows = re.findall(r"^\| [a-z][^|]*(\|.*\|)$", between("| [lessons]", "## Limits"), re.MULTILINE)
-    page = section("docs/results/bursts.md#a-fleets-life")
-    assert len(rows) == 4 and [row for row in rows if f"{row}\n" not in page] == []
 
 
 def test_the_range_on_tables_reaches_from_the_worst_to_the_best():
