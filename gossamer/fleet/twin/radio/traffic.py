@@ -2,6 +2,13 @@
 
 A frame's `src` is not always the board that transmits it, since boards repeat the broadcasts of others. Here, a sender
 is always the board that transmits. Sets of boards are integers with a bit for each.
+
+The model assumes that a full fragment takes 9.3 ms, flash as long as in experiments, and computation no time. All
+boards start together. Unless the trial is timed, transmissions that begin in different 250 ms steps do not overlap.
+Traffic through a broker is not modelled; there, a board waits up to 200 ms for room in its inbox.
+
+The summary (`esp_now` in the JSON) counts messages of all kinds. The metrics `frames_sent` and `frames_lost` count only
+a board's own frames of training rounds, including those that collide or that `link.loss` drops.
 """
 
 from __future__ import annotations
