@@ -2,6 +2,11 @@
 
 Loading an experiment or a fleet replaces the file's name by its contents. So a run's own experiment holds a copy, and
 everything that depends on the experiment depends on the contents.
+
+Cycles are applied as a ratio to the model's, except those of int8 inference, which are only recorded. The figures of
+broadcasts apply with `burst.speakers`, and those of the heap shift the free memory (docs/hardware/profiles.md). For
+rules, the loss of a frame is estimated for messages of the whole model. An emulator's figures get a warning, and a pass
+of `--check-boards` with them is no evidence.
 """
 
 from __future__ import annotations

@@ -12,6 +12,9 @@ In virtual time, `facts.medium` in `run.json` has the total `airtime_s`, and cou
 
 Source: Bianchi, "Performance analysis of the IEEE 802.11 distributed coordination function", JSAC 18 (2000), whose
 throughput and collision rate this model reaches.
+
+Discovery and control messages take no airtime, and acknowledgements take some only with `radio.kind`. None of them is
+ever lost.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Source: ESP32-S3 Series Datasheet, tables 5-7 and 5-9 to 5-10, at 3.3 V and with the peripherals' clocks off. For the
 flash, it gives only 10 mA for reading (table 5-9, note 3), and twice that is assumed for erasing and programming.
+
+Computing while the radio is on adds the difference between the currents for `compute` and `idle`. An absent node
+sleeps, and a node of the policy `local` has no radio.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Choose test rows that are independent of the training rows, for experiments, searches and new projects alike."""
+"""Choose test rows that are independent of the training rows, for experiments, searches and new projects alike.
+
+Persons who each have one class, and are too few to measure how much they flatter the score, are held out in any case.
+One of fewer than eight files with mixed labels never is. A counter does not make a table a log, since a sorted table
+has one too. A private run takes a log's end whatever its classes are.
+"""
 
 from __future__ import annotations
 

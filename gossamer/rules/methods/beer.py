@@ -6,6 +6,8 @@ Communication Compression", NeurIPS 2022, arXiv:2201.13320.
 
 h and u are what the neighbours know of the model x and the gradient tracker v. C is the quantizer that policy.bits
 selects, and W has Metropolis weights. A node keeps its row of (W - I) h and (W - I) u, not a copy for each neighbour.
+
+The first tracker is sent a round earlier than in the authors' code.
 """
 
 from gossamer.rules import f32, kept, option, scratch

@@ -3,6 +3,9 @@
 ClippedGossip: He, Karimireddy and Jaggi, "Byzantine-Robust Decentralized Learning via ClippedGossip", 2022,
 arXiv:2202.01545.
 Krum: Blanchard et al., "Machine Learning with Adversaries: Byzantine Tolerant Gradient Descent", NeurIPS 2017.
+
+train.momentum is the worker momentum of the ClippedGossip paper. That paper's code for Krum squares the squared
+distances again, and ours does not.
 """
 
 import numpy as np

@@ -4,6 +4,8 @@ arXiv:2410.12918.
 It is meant for experiment.pace = "free". Each coordinate is averaged over the fragments that hold it. Here fragments
 are drawn anew in every round and carry a bitmap of their coordinates, where the authors' code sends a seed. A slow node
 sends all its fragments, where theirs drops those that are still queued.
+
+With 10 fragments of 32-bit values, the bitmap adds 31 % to the traffic.
 """
 
 from gossamer.rules import Rules, mul_div, option, scratch, u16, u32, unit

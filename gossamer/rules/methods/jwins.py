@@ -3,6 +3,8 @@
 Nodes rank the wavelet coefficients of their model by accumulated change, send a randomly sized share of them, and
 average in the wavelet domain. The wavelet is Symlet 2 on four levels. It is periodic here, where the authors pad, so
 that there are as many coefficients as parameters.
+
+The settings are the authors' for CIFAR-10. Indices are sent as a bitmap, without their entropy coding.
 """
 
 import numpy as np

@@ -3,6 +3,8 @@ arXiv:1811.10792. Their graph is [topology] kind = "exponential" with one_peer =
 
 The paper gossips a numerator x and a mass, and takes gradients at x / mass. Here the weights are that quotient, so a
 merge is a mean weighted by mass, and a step on x is a step on the weights with the gradient divided by the mass.
+
+Only the synchronous variant without momentum is included.
 """
 
 from gossamer.rules import Rules, f32, kept, option, scratch, u16, u32

@@ -3,6 +3,8 @@ Heterogeneous Data", ICML 2021, arXiv:2102.04761.
 
 The momentum follows the movement of the averaged model, not the node's own gradients. With several local steps it is
 updated once per round, from the mean movement per step.
+
+The Nesterov variant is not included.
 """
 
 from gossamer.rules import f32, kept, option

@@ -3,6 +3,8 @@
 On a tree, each neighbour gets the sum of the node's model and of what last came from all other neighbours. So every
 model reaches every node with the same weight, one round later for each further hop. Sums travel as a mean and a count,
 which keeps them within policy.max_norm. A lost message counts as no models.
+
+The paper's double binary trees are not included.
 """
 
 from gossamer.rules import Rules, f32, kept

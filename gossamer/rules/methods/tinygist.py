@@ -3,6 +3,8 @@
 Segments and receivers are drawn with replacement. All models count equally, unless `by_success` weights them by their
 validation accuracy. A node merges once `threshold` messages have arrived, which may take several rounds. Until then it
 keeps their sums, so a run counts a message as merged in the round in which it arrives.
+
+SDFA's segments are drawn anew in every round. The authors' firmware takes every third weight instead.
 """
 
 import numpy as np

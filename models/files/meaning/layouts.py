@@ -1,4 +1,9 @@
-"""Decide whether the names of folders and files are classes or persons, and which files are only for testing."""
+"""Decide whether the names of folders and files are classes or persons, and which files are only for testing.
+
+The names give a first guess, which the readings may overrule. In experiments, and for rows with `--label filename`,
+they do so only if the guessed classes hardly differ at all. Private runs skip that check, and so do experiments that
+list the guessed names in `data.classes`.
+"""
 
 from __future__ import annotations
 
