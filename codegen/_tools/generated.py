@@ -14,7 +14,7 @@ def keep(module: str, texts: Mapping[Path, str], about: str | None) -> int:
     parser.add_argument("--check", action="store_true", help="change nothing; exit with 1 if a file is out of date")
     check = parser.parse_args().check
     stale = {path: text for path, text in texts.items() if not path.exists() or path.read_text("utf-8") != text}
-    module = module if module.startswith("gossamer.") else f"codegen.{module}"
+    module = module if module.startswith("gossamer.") else f"{__package__}.{module}"
     for path, text in stale.items():
         if check:
             print(f"{path}: out of date; run `python -m {module}`", file=sys.stderr)

@@ -38,7 +38,7 @@ def _lists() -> Iterator[str]:
 
 def main() -> int:
     """Write the page, or check that it is up to date."""
-    return keep("_tools.operator_tables", {PAGE: page()}, __doc__)
+    return keep("operator_tables", {PAGE: page()}, __doc__)
 
 
 if __name__ == "__main__":

@@ -124,7 +124,7 @@ def test_check_tells_a_stale_file(
     monkeypatch.setattr(built_in_rules, "GIST", tmp_path / "gs_gist.c")
     monkeypatch.setattr(sys, "argv", ["built_in_rules", "--check"])
     assert built_in_rules.main() == 1
-    assert mentions(capsys.readouterr().err, "out of date", "built_in_rules")
+    assert mentions(capsys.readouterr().err, "out of date", "python -m gossamer.codegen._tools.built_in_rules")
     monkeypatch.setattr(sys, "argv", ["built_in_rules"])
     assert built_in_rules.main() == 0
     assert (tmp_path / "gs_gist.c").is_file()
