@@ -38,7 +38,7 @@ plugins:
       docs/ci.md: docs/start/ci.md
       docs/clusters.md: docs/hardware/clusters.md
       docs/codegen.md: docs/models/codegen.md
-      docs/compiler.md: docs/contributing/extending.md#the-compiler
+      docs/compiler.md: docs/contributing/extending.md#other-changes
       docs/cycles.md: docs/models/cycles.md
       docs/data.md: docs/experiments/data.md
       docs/design.md: docs/contributing/design.md

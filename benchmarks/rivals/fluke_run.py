@@ -1,4 +1,4 @@
-"""Run a workload with fluke; print node-rounds a second as JSON. Runs in the environment of `rivals.py`.
+"""Run a workload with fluke; print node-rounds a second as JSON. Runs in an environment of its own.
 
 fluke's gossip clients send their model to one neighbour a round, and do their local steps only when one came: a quarter
 of the messages of the workload; counted are the rounds in which a client did its steps. A node's epochs are its steps:

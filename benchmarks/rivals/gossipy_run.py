@@ -1,4 +1,4 @@
-"""Run a workload with gossipy; print node-rounds a second as JSON. Runs in the environment of `rivals.py`.
+"""Run a workload with gossipy; print node-rounds a second as JSON. Runs in an environment of its own.
 
 gossipy's nodes push their model to one neighbour a round, and do their local steps when one comes: a quarter of the
 messages of the workload, as many local steps. A node's epochs are its steps: its shard is one batch.

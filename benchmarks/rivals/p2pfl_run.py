@@ -1,4 +1,4 @@
-"""Run a workload with P2PFL; print node-rounds a second as JSON. Runs in the environment of `rivals.py`.
+"""Run a workload with P2PFL; print node-rounds a second as JSON. Runs in an environment of its own.
 
 The second argument is the number of nodes. P2PFL does other work than the workload: every round all nodes elect a
 committee, of up to 20 here; its members alone do their local steps, and all nodes get the mean of their models, not

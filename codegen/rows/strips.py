@@ -2,6 +2,9 @@
 
 The kernels are those of whole layers, so the bits are the same. A kernel with windows is told at each step how many
 rows it sees and computes. Any other kernel is lowered for a single row and called once for each.
+
+Patches would overlap, and their borders would be computed twice. Strips keep the overlap in line buffers instead, which
+are as wide as the image.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ which that work ends. That time may be unknown until the node has finished, but 
 bound. The clock advances as far as the least of these bounds. So all nodes whose work overlaps in virtual time compute
 at once, and the order in which their reports arrive decides nothing.
 
+Nodes count their own instructions, because QEMU's `-icount` gives a clock whose rounding depends on how long the host
+let a node sleep. The count travels on the node's line, so it needs no access to the emulator, and works through a
+broker.
+
 Source: Chandy and Misra, "Distributed simulation", IEEE Transactions on Software Engineering 5 (1979); the reports
 are their null messages.
 """

@@ -4,7 +4,9 @@ A node may also be an end itself, named `node-N`: a board with a network of its 
 
 A message is one encrypted frame (SPEC.md 9.7) behind eight bytes, `session` and `number` (little-endian): each end
 numbers what it sends on a topic. So a message that a broker gives twice is dropped, one that it lost is noticed, and
-after a broker came back both ends say what they have and give again what is missing.
+after a broker came back both ends say what they have and give again what is missing. QoS 1 alone would
+lose the messages that a broker accepted before it crashed, and so would QoS 2, at a higher cost. An end keeps up to 512
+messages of a node. If one cannot be recovered, the node restarts from its checkpoint.
 
 | topic | |
 |---|---|

@@ -4,6 +4,10 @@
     SECTION-HASH/         the copies of the rule file, small data files or first weights that a section names
 
 All names follow from the contents, so studies that share a folder never replace each other's files.
+
+A trial's weights and rows would take hundreds of times the space of its results, and simulating it again gives the same
+bits. The list is separate from the results, because trials that differ only in their modelled cost share one result,
+and studies can share a cache.
 """
 
 from __future__ import annotations

@@ -95,7 +95,8 @@ def test_no_page_asks_for_a_flash_offset() -> None:
 def test_the_contributors_pages_name_only_files_that_exist() -> None:
     """A page may shorten a path to its last parts. The files that its examples create do not count."""
     paths = "".join(f"/{file.relative_to(ROOT).as_posix()}\n" for file in list_files())
-    for page in (ROOT / "CONTRIBUTING.md", ROOT / "docs/contributing/extending.md", ROOT / "codegen/README.md"):
+    maps = (ROOT / folder / "README.md" for folder in ("codegen", "gossamer", "gossamer/rules"))
+    for page in (ROOT / "CONTRIBUTING.md", ROOT / "docs/contributing/extending.md", *maps):
         text = FENCED.sub("", page.read_text("utf-8"))
         created = re.findall(r"^`(\S+)`:$", text, re.MULTILINE)
         named = {path for path in PATH.findall(text) if path not in created and "NAME" not in path}

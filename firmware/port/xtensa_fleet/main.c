@@ -1,6 +1,7 @@
-/* A board of a fleet on QEMU's Xtensa (gossamer/twin_emu/fleet.py). Its serial line is that of port/pc/gs_line.h: there
-   come the calls that an application caused on the PC, GS_CALL_FRAME with a frame of another emulated board, and
-   GS_CALL_INIT with identity and image behind the nonce. A second GS_CALL_INIT is a power cut: the flash stays. */
+/* A board of a fleet on QEMU's Xtensa (gossamer/fleet/trial/on_emulator.py).
+   Its serial line is that of port/pc/gs_line.h. On it come the calls that an application caused on the PC,
+   GS_CALL_FRAME with a frame of another emulated board, and GS_CALL_INIT with identity and image behind the nonce.
+   A second GS_CALL_INIT is a power cut: the flash stays. */
 #include "asking/gs_asking.h"
 #include "gs_board.h"
 #include "gs_bytes.h"

@@ -1,7 +1,7 @@
 /* Runs a generated model on a bare machine over inputs that were compiled in, and writes to the serial line, for each:
    four bytes, how many cycles it took, and the output. At a fault it writes "fault" and its cause, and stops.
 
-   "job.h" (twin_emu/inference.py) includes the model's header and defines JOB_INVOKE(in, out, arena), JOB_COUNT,
+   "job.h" (twin_emu/checks/inference.py) includes the model's header and defines JOB_INVOKE(in, out, arena), JOB_COUNT,
    JOB_IN_BYTES, JOB_OUT_BYTES, JOB_ARENA_BYTES, JOB_OFFSET and the array job_inputs. */
 #include "gs_board.h"
 #include "job.h"

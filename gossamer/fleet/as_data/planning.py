@@ -1,4 +1,9 @@
-"""Give an experiment on a fleet's file the plan of the burst that boards with its settings would run."""
+"""Give an experiment on a fleet's file the plan of the burst that boards with its settings would run.
+
+Boards plan for themselves, since only they know their samples. Here the plan becomes ordinary options, which nodes
+follow in lockstep. A run's record therefore needs no fleet file, and later releases can plan differently. Nodes send a
+broadcast as one copy per neighbour, so the links, the coordinator and the frames need nothing special.
+"""
 
 from __future__ import annotations
 
