@@ -26,7 +26,7 @@ from gossamer.twin_emu.machines.processes import resident_mib
 
 ROOT = Path(__file__).parents[1]
 RELEASE_0_14 = "92991a3f"
-STARTER = "examples/start/digits/experiment.toml"
+STARTER = "examples/start/digits/experiment.toml"  # Both versions run the earlier release's file, which uses Gist.
 PARTS = ("QEMU", "node0", "coordinator", "gateway", "broker")
 SKIPPED_ROUNDS = 2
 NODE_ROUNDS = 480  # At least so many are measured.

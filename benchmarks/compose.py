@@ -2,8 +2,9 @@
 
 Run: python benchmarks/compose.py [--nodes 500] [--group-size 25] [--rounds 10]
 
-The starter runs in lockstep, with a test after every round. The time is that of the coordinator's command, which
-includes starting the containers. The full size needs about 14 GiB of memory. Building the image needs the internet.
+The starter's gist.toml runs in lockstep, with a test after every round. The time is that of the coordinator's
+command, which includes starting the containers. The full size needs about 14 GiB of memory. Building the image needs
+the internet.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-STARTER = Path(__file__).parents[1] / "examples/start/digits/experiment.toml"
+STARTER = Path(__file__).parents[1] / "examples/start/digits/gist.toml"
 GOSSAMER = (sys.executable, "-m", "gossamer.cli")
 
 

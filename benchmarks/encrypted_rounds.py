@@ -22,7 +22,7 @@ from gossamer.link.broker import require_broker
 
 ROOT = Path(__file__).parents[1]
 RELEASE_0_28 = "52dd2dfe"
-STARTER = "examples/start/digits/experiment.toml"
+STARTER = "examples/start/digits/experiment.toml"  # Both versions run the earlier release's file, which uses Gist.
 SKIPPED_ROUNDS = 5
 
 # Each version runs this in its own folder. It answers each line of its input with the seconds that a round took.

@@ -1,4 +1,4 @@
-"""Compare the two stages of the digits starter, and measure what virtual time costs on emulated nodes.
+"""Compare the two stages of the digits starter's gist.toml, and measure what virtual time costs on emulated nodes.
 
 Run: python benchmarks/virtual_time.py [stages] [load] [scale] [--nodes N] [--rounds R] [--seeds S] [--delays MS ...]
 
@@ -26,7 +26,7 @@ from gossamer.place import Row, tell_nobody
 from gossamer.preparing import prepare
 from gossamer.runs.places import open_place
 
-STARTER = Path(__file__).parents[1] / "examples" / "start" / "digits" / "experiment.toml"
+STARTER = Path(__file__).parents[1] / "examples" / "start" / "digits" / "gist.toml"
 FREE = ("experiment.pace=free", "emu.clock=counted")
 
 

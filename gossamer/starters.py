@@ -1,4 +1,4 @@
-"""Begin a folder of one's own from an example that comes with gossamer; a new kind of beginning is one entry more."""
+"""Create a project from one of the starters that come with Gossamer. Each starter is an entry in `STARTS`."""
 
 from __future__ import annotations
 
@@ -26,12 +26,13 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 @dataclass(frozen=True)
 class Start:
-    """Tell what a folder begins with: all of examples/start/<kind>, on top of `example` if there is one.
+    """A starter, whose files are those of examples/start/<kind>, copied over those of `example` if it has one.
 
-    In `commands`, what to do next, stand {file} for the experiment, {run} for the folder of its run, {folder}.
-    `makes` is a program there that makes up data for it, and `prepares` one that runs before it.
+    `commands` are the next steps, with {file} for the experiment, {run} for its run folder, and {folder}.
+    `makes` is a script of the starter that generates synthetic data, and `prepares` one that runs before it.
     `board` is a folder of examples/start with the files that several starters share.
-    `thresholds` are the options with which a fleet's workflow judges `fleet try`.
+    `thresholds` are the options with which a fleet's workflow checks the scores of `fleet try`.
+    `see_also` is another file that `gossamer new` points to, and the rest of that sentence.
     A fleet that `takes_tables` is made for its user's rows, and has no ESP-IDF project.
     """
 
@@ -43,6 +44,7 @@ class Start:
     prepares: str | None = None
     board: str | None = None
     thresholds: str | None = None
+    see_also: tuple[str, str] | None = None
     takes_tables: bool = False
 
 
@@ -69,12 +71,23 @@ def _starter(
     thresholds: str = _EVENT_THRESHOLDS,
 ) -> Start:
     return Start(
-        about, _FLEET_COMMANDS, file=f"{kind}.toml", makes=makes, prepares=prepares, board="xiao", thresholds=thresholds
+        about,
+        _FLEET_COMMANDS,
+        file=f"{kind}.toml",
+        makes=makes,
+        prepares=prepares,
+        board="xiao",
+        thresholds=thresholds,
+        see_also=("README.md", "says how to flash and teach boards."),
     )
 
 
 STARTS: Final[Mapping[str, Start]] = {
-    "digits": Start("sixteen nodes learn handwritten digits", ("gossamer run {file}", *_SECOND_RUN)),
+    "digits": Start(
+        "sixteen nodes learn handwritten digits",
+        ("gossamer run {file}", *_SECOND_RUN),
+        see_also=("gist.toml", "solves the same task with Gist, which sends only a part of the model in each round."),
+    ),
     "csv": Start(
         "your own table",
         ("gossamer experiment data show {file}", "gossamer run {file}", "gossamer codegen {run}-sim --out {folder}/c"),

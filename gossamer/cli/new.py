@@ -35,9 +35,9 @@ from gossamer.util.details import Detail, printer, replaced
 from gossamer.util.files import bundled
 from gossamer.util.whole_folder import whole_folder
 
-_KINDS = ("examples", "studies")  # as they lie beside each other: a study names its experiment
+_KINDS = ("examples", "studies")  # Studies name their experiments by paths into ../examples.
 _SPARE_LESSONS = "boards rehearse your recordings while they learn a spare class"
-_TABLE_LESSONS = "later lessons and added classes cost the other classes less"
+_TABLE_LESSONS = "boards forget less when they learn later lessons and added classes"
 
 
 class _TestOptions(NamedTuple):
@@ -134,8 +134,8 @@ def new(
         *replaced(report, str(draft.parent), str(folder)),
     ):
         say(line)
-    if STARTS[kind].board:
-        print(f"{folder / 'README.md'} says how to flash and teach boards.")
+    if see_also := STARTS[kind].see_also:
+        print(folder / see_also[0], see_also[1])
     print_next(next_commands(folder, kind))
 
 

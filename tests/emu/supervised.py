@@ -12,7 +12,7 @@ from gossamer.link.ports import free_port
 from gossamer.record import read_events, read_run
 from tests.link.test_mqtt import MOSQUITTO
 
-STARTER = Path(__file__).parents[2] / "examples/start/digits/experiment.toml"
+STARTER = Path(__file__).parents[2] / "examples/start/digits/gist.toml"
 NODES = 5
 ROUNDS = 30
 VERDICTS = (0, 1, 3, 4)

@@ -11,15 +11,21 @@ from gossamer.experiment import load_experiment
 from gossamer.trials import load_study
 
 STARTER = Path(gs.__file__).parent / "examples/start/digits/experiment.toml"
+WITH_WIFI = STARTER.read_text("utf-8") + '[radio]\nkind = "wifi"\n[link]\n'
 SLOW = "link.bandwidth_kbps=[100,400]"
 RANGE = "radio.range_m=200.0"
 
 
 def changed(folder: Path, old: str, new: str) -> Path:
-    text = STARTER.read_text("utf-8")
-    assert old in text
-    (folder / "changed.toml").write_text(text.replace(old, new), "utf-8")
+    assert old in WITH_WIFI
+    (folder / "changed.toml").write_text(WITH_WIFI.replace(old, new), "utf-8")
     return folder / "changed.toml"
+
+
+@pytest.fixture
+def with_wifi(tmp_path: Path) -> Path:
+    (tmp_path / "wifi.toml").write_text(WITH_WIFI, "utf-8")
+    return tmp_path / "wifi.toml"
 
 
 @pytest.mark.parametrize(
@@ -33,9 +39,9 @@ def changed(folder: Path, old: str, new: str) -> Path:
         ["radio.retries=0", RANGE],
     ],
 )
-def test_an_override_selects_its_network(overrides: list[str], tmp_path: Path) -> None:
-    experiment = load_experiment(STARTER, overrides)
-    assert experiment == load_experiment(changed(tmp_path, 'kind = "wifi"', ""), overrides)
+def test_an_override_selects_its_network(overrides: list[str], with_wifi: Path) -> None:
+    experiment = load_experiment(with_wifi, overrides)
+    assert experiment == load_experiment(STARTER, overrides)
     assert experiment.radio.kind is None and not experiment.warnings()
 
 
@@ -48,15 +54,15 @@ def test_an_override_selects_its_network(overrides: list[str], tmp_path: Path) -
         [RANGE, "radio.rate_kbps=6000", "radio.throughput_kbps=900.0"],
     ],
 )
-def test_other_overrides_keep_wifi(overrides: list[str]) -> None:
-    experiment = load_experiment(STARTER, overrides)
+def test_other_overrides_keep_wifi(overrides: list[str], with_wifi: Path) -> None:
+    experiment = load_experiment(with_wifi, overrides)
     assert experiment.radio.kind == "wifi"
 
 
 @pytest.mark.parametrize("other", ["radio.kind=wifi", "radio.throughput_kbps=900.0", RANGE, "link.between=3"])
-def test_overrides_that_contradict_each_other_are_refused(other: str) -> None:
+def test_overrides_that_contradict_each_other_are_refused(other: str, with_wifi: Path) -> None:
     with pytest.raises(ExperimentError, match=r"link\.b"):
-        load_experiment(STARTER, [SLOW, other])
+        load_experiment(with_wifi, [SLOW, other])
 
 
 def test_a_file_that_contradicts_itself_is_refused(tmp_path: Path) -> None:
@@ -67,7 +73,7 @@ def test_a_file_that_contradicts_itself_is_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize("written", ['kind = "wifi"', ""])
 def test_the_cases_of_a_study_share_a_network_unless_they_name_one(written: str, tmp_path: Path) -> None:
     changed(tmp_path, 'kind = "wifi"', written).rename(tmp_path / "base.toml")
-    changed(tmp_path, "rounds = 200", "rounds = 100")
+    changed(tmp_path, "rounds = 100", "rounds = 50")
     (tmp_path / "study.toml").write_text("""
         study = { name = "links", experiment = "base.toml", seeds = 1 }
         case = [
@@ -85,6 +91,6 @@ def test_the_cases_of_a_study_share_a_network_unless_they_name_one(written: str,
 
 def test_sections_from_python_take_a_bandwidth(tmp_path: Path) -> None:
     options = {"link.bandwidth_kbps": (100, 400), "experiment.rounds": 1, "experiment.nodes": 6}
-    run = gs.run(tomllib.loads(STARTER.read_text("utf-8")), set=options, out=tmp_path / "run", engine="numpy")
+    run = gs.run(tomllib.loads(WITH_WIFI), set=options, out=tmp_path / "run", engine="numpy")
     assert run.cost.network == "separate links"
     assert load_experiment(tmp_path / "run/given/experiment.toml").radio.kind is None

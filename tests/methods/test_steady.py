@@ -14,7 +14,7 @@ from gossamer.experiment import load_experiment
 from gossamer.preparing import prepare
 from tests.methods.tiny import RATE, assert_close, experiment, run
 
-STARTER = Path(__file__).parents[2] / "examples/start/digits/experiment.toml"
+STARTER = Path(__file__).parents[2] / "examples/start/digits/gist.toml"
 FULL = {"kind": "full"}
 
 
@@ -98,5 +98,5 @@ def test_the_drift_correction_helps_on_a_lossy_radio(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("deeper", [{}, {"model.layers": [64, 32, 32, 10], "experiment.seed": 21}])
-def test_the_starter_learns_with_two_classes_per_node(deeper: dict[str, Any], tmp_path: Path) -> None:
+def test_the_starters_gist_learns_with_two_classes_per_node(deeper: dict[str, Any], tmp_path: Path) -> None:
     assert accuracy_with_two_classes(tmp_path / "run", deeper) > 0.93

@@ -57,6 +57,8 @@ def new(projects, tmp_path, monkeypatch):
             assert main(["new", str(projects / kind), "--from", kind]) == 0
         monkeypatch.chdir(shutil.copytree(projects / kind, tmp_path / "mine"))
         monkeypatch.setenv("GITHUB_STEP_SUMMARY", "summary.md")
+        if kind == "digits":  # The limits in these tests are chosen around Gist's memory and times.
+            Path("gist.toml").replace("experiment.toml")
         if Path("experiment.toml").exists():
             Path("slow.py").write_text(SLOW_RULE)
             edit_experiment(experiment={"rounds": 6, **(experiment or {})}, **tables)
@@ -217,7 +219,7 @@ def test_a_minority_of_late_rounds_is_red_beside_absences_and_waiting(new, optio
 )
 def test_waiting_is_excused_only_for_a_peer_that_is_scheduled_to_be_silent(new, tables, code):
     time = {"round_every_s": 1.0, "wait_messages": 2, "wait_s": 1.5, "checkpoint_every": 0}
-    new(experiment=FREE | {"nodes": 5}, policy=DPSGD | {"frames": "joined"}, radio=None, time=time, **tables)
+    new(experiment=FREE | {"nodes": 5}, policy=DPSGD | {"frames": "joined"}, time=time, **tables)
     edit_experiment(topology=None)
     edit_experiment(topology={"kind": "ring"}, link={"bandwidth_kbps": [5000, 5000]})
     assert first_step() == code

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
+import gossamer as gs
 from gossamer import starters as starts
 from gossamer.cli import main
+from gossamer.experiment import load_experiment
 from gossamer.record import read_run
 from gossamer.starters import STARTS
 
@@ -42,6 +44,26 @@ def test_the_commands_that_are_printed_work(kind: str, capsys: pytest.CaptureFix
         assert len(list(Path("my.first/out").glob("identity-*.bin"))) == len(list(Path("my.first/traces").iterdir()))
     else:
         assert read_run(Path("runs/my.first-sim")).rounds == 2
+
+
+def test_the_default_starter_has_at_most_30_lines_and_points_to_gist(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["new", "mine"]) == 0
+    first, second = Path("mine/experiment.toml"), Path("mine/gist.toml")
+    assert len([line for line in first.read_text("utf-8").splitlines() if line.strip()]) <= 30
+    assert [load_experiment(file).policy.name for file in (first, second)] == ["dpsgd", "gist"]
+    assert str(second) in capsys.readouterr().out
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_the_default_starter_learns_far_better_than_nodes_alone(seed: int) -> None:
+    starts.begin(Path("mine"), "digits")
+    together, alone = (
+        gs.run("mine/experiment.toml", set={"experiment.seed": seed, **changes}, show=False, threads=1).final_accuracy
+        for changes in ({}, {"policy.name": "local", "policy.bits": 32})
+    )
+    assert together.mean() > 0.93 and together.min() > alone.mean() + 0.2
 
 
 def test_help_names_all_kinds(capsys: pytest.CaptureFixture[str]) -> None:

@@ -27,7 +27,7 @@ from tests.sim.free_runs import free_job
 from tests.timing.pairs import FLASH_S, MESSAGE_S, cost_of, outcome_of, pair
 
 ROOT = Path(__file__).parents[2]
-STARTER = ROOT / "examples/start/digits/experiment.toml"
+STARTER = ROOT / "examples/start/digits/gist.toml"
 ROUND, COMMIT = MessageType.ROUND, MessageType.COMMIT
 
 
@@ -163,10 +163,10 @@ def test_a_study_runs_each_interval_and_caches_its_timeline(tmp_path: Path, capf
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["digits/experiment", "digits/head_only", "rules/experiment", "csv/experiment"])
+@pytest.mark.parametrize("name", ["digits/experiment", "digits/gist", "rules/experiment", "csv/experiment"])
 def test_a_starter_spends_its_time_on_learning_at_either_pace(name: str) -> None:
     file = ROOT / f"examples/start/{name}.toml"
-    rounds = f"experiment.rounds={load_experiment(file).time.checkpoint_every}"
+    rounds = f"experiment.rounds={load_experiment(file).resolved().time.checkpoint_every}"
     lockstep, free = cost_of(file, rounds), cost_of(file, rounds, "experiment.pace=free")
     assert free.seconds == pytest.approx(lockstep.seconds, rel=0.25)
     for cost in (lockstep, free):
