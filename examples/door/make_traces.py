@@ -1,4 +1,4 @@
-"""Make up what four doors feel: knocks, steps and slams. At three of them somebody presses the button now and then.
+"""Synthesize knocks, steps and slams at four doors. At three of them, button presses label some of the events.
 
 Run: python make_traces.py [MINUTES]; it writes traces/0.csv to 3.csv.
 """
@@ -13,13 +13,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 RATE_HZ = 100
-TAUGHT, PRESSES = 3, 14  # doors where somebody presses, and how often
-SHORT, LONG = 25, 110  # readings that the button is held: a knock, nothing
+TAUGHT, PRESSES = 3, 14  # doors with labels, and button presses per door
+SHORT, LONG = 25, 110  # length of a press in readings, for "knock" and for "nothing"
 FULL_G = 16384
 
 
 def knock(draw: np.random.Generator, door: int) -> NDArray[np.float64]:
-    """Return three raps; every door rings in its own way."""
+    """Return three raps; each door has its own resonance."""
     found, t = np.zeros(66), np.arange(30)
     rings_hz = draw.uniform(18, 28) * (1 + 0.1 * door)
     for rap in range(3):
@@ -29,13 +29,13 @@ def knock(draw: np.random.Generator, door: int) -> NDArray[np.float64]:
 
 
 def steps(draw: np.random.Generator) -> NDArray[np.float64]:
-    """Return somebody who walks past."""
+    """Return the vibration of passing footsteps."""
     t = np.arange(300) / RATE_HZ
     return np.sin(2 * math.pi * 1.9 * t) ** 9 * np.sin(2 * math.pi * 7 * t) * draw.uniform(800, 3000)
 
 
 def slam(draw: np.random.Generator) -> NDArray[np.float64]:
-    """Return the door that falls shut."""
+    """Return the vibration of a slam."""
     t = np.arange(80)
     return np.exp(-t / 25) * np.sin(2 * math.pi * 5 * t / RATE_HZ) * draw.uniform(3000, 9000)
 

@@ -24,7 +24,7 @@ ASLEEP = 0x40
 
 
 class Mpu6050:
-    """Be the accelerometer's registers. It measures nothing until it is woken."""
+    """Model the accelerometer's registers. It measures nothing until it is woken."""
 
     def __init__(self) -> None:
         self.registers = bytearray(REGISTERS)
@@ -44,7 +44,7 @@ class Mpu6050:
         return bytes(self.registers[self.step()] for _ in range(read_bytes))
 
     def step(self) -> int:
-        """Return the register whose turn it is."""
+        """Return the next register's value."""
         self.at += 1
         return (self.at - 1) % REGISTERS
 

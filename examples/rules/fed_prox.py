@@ -1,4 +1,4 @@
-"""FedProx (Li et al., MLSys 2020), with neighbours that average their models in place of the paper's server."""
+"""FedProx (Li et al., MLSys 2020), with neighbours that average their models instead of the paper's server."""
 
 from gossamer.rules import Rules, f32, option
 

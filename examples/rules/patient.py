@@ -1,12 +1,12 @@
-"""Lower the learning rate when the loss finds no new best; wait twice as long the next time."""
+"""Lower the learning rate when the loss stops improving, and double the patience each time."""
 
 from gossamer.rules import Rules, f32, finite, kept, option, u32
 
 
 class Patient(Rules):
-    patience = option(u32, 2)  # set in the experiment
+    patience = option(u32, 2)  # the experiment can set it as schedule.patience
     factor = option(f32, 2.0, low=1.0)
-    best, seen, bad = kept(f32), kept(bool), kept(u32)  # live from round to round, and in checkpoints
+    best, seen, bad = kept(f32), kept(bool), kept(u32)  # state that persists across rounds and restarts
     times = kept(u32, 1)
 
     def see_loss(self, loss):

@@ -1,4 +1,4 @@
-"""Ask random peers for one segment of their model each; weigh it by the samples that it was trained on."""
+"""Pull each segment of the model from random peers, and weight it by the sender's number of samples."""
 
 from gossamer.rules import Rules, f32, option, scratch, u16, u32
 
@@ -14,7 +14,7 @@ class PullSegments(Rules):
             for i in range(count):
                 self.ask(self.chosen[i], segment)
 
-    def answer(self):  # when all have asked
+    def answer(self):  # called once all nodes have sent their requests
         for segment in range(self.segments):
             packed = 0
             for place in range(self.peers):

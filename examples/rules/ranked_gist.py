@@ -1,4 +1,4 @@
-"""Send segments of the model, what moved most most often: of K segments the first has K tickets, the last has one."""
+"""Sort the weights into K segments by their change, and draw segments with probabilities in the ratio K : ... : 1."""
 
 import numpy as np
 
@@ -10,12 +10,12 @@ class RankedGist(Rules):
     parts = "segments"  # a message names its segment
 
     def most_messages(self):
-        return max(self.peers * self.segments, 2 * self.sends + 6)  # room for a node that is drawn often
+        return max(self.peers * self.segments, 2 * self.sends + 6)  # room for a node that many peers happen to choose
 
     def share(self):
         self.importance = np.abs(self.w - self.start)
         self.rank()
-        ends = np.cumsum(self.segments - np.arange(self.segments))  # of each segment's tickets
+        ends = np.cumsum(self.segments - np.arange(self.segments))  # cumulative odds of the segments
         drawn = np.array([np.count_nonzero(ends <= below(self.next(), ends[-1])) for _ in range(self.sends)])
         for segment in range(self.segments):
             copies = np.count_nonzero(drawn == segment)
@@ -25,7 +25,7 @@ class RankedGist(Rules):
                 self.send(below(self.next(), self.peers))
 
     def edge(self, segment: u32) -> u32:
-        return mul_div(segment, self.parameters, self.segments)  # 64 bits in between
+        return mul_div(segment, self.parameters, self.segments)  # the product has 64 bits, so it cannot overflow
 
     def message_weight(self, field):
         return field

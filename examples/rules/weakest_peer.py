@@ -1,4 +1,4 @@
-"""Send the whole model to the peer that did worst when it was last heard; the others get their turn after it."""
+"""Send the whole model to the peer that last reported the lowest validation accuracy, and to the others in turn."""
 
 import numpy as np
 
@@ -6,13 +6,13 @@ from gossamer.rules import Rules, f32, kept
 
 
 class WeakestPeer(Rules):
-    success_of = kept(f32, 0.0, "peers")  # starts anew when the node's peers change
+    success_of = kept(f32, 0.0, "peers")  # validation accuracies; reset when the node's peers change
 
-    def heard(self, place, field):  # a message came from that peer
+    def heard(self, place, field):  # called for each message, with its sender's index among the peers
         self.success_of[place] = field
 
     def share(self):
         weakest = np.argmin(self.success_of[: self.peers])
         self.pack(self.success)
         self.send(weakest)
-        self.success_of[weakest] = 1.0
+        self.success_of[weakest] = 1.0  # until it reports again

@@ -1,5 +1,5 @@
-/* Learns what somebody who wears it is doing. BOOT button, pressed once to four times: that was standing, running, walking,
-   badminton. */
+/* Learns to recognize its wearer's activity. Press the BOOT button one to four times to label the last seconds as
+   standing, running, walking or badminton. */
 #include <string.h>
 
 #include "driver/gpio.h"
@@ -12,8 +12,8 @@
 #define BUTTON GPIO_NUM_0
 #define POLL_MS 20
 #define PAUSE_MS 500  /* after the last press */
-#define ABOUT_MS 9000 /* what somebody does takes so long */
-#define CHANNELS 6    /* acceleration and turning, x, y, z */
+#define ABOUT_MS 9000 /* the time span that a label covers */
+#define CHANNELS 6    /* acceleration and angular rate in x, y and z */
 
 static const char *const activities[] = {"standing", "running", "walking",
                                          "badminton"}; /* `classes` of activity.toml */
@@ -40,7 +40,7 @@ static bool open_sensor(void *ctx)
 
 static bool read_sensor(void *ctx, int16_t *channels)
 {
-    const uint8_t first = 0x3b; /* acceleration, temperature, turning */
+    const uint8_t first = 0x3b; /* acceleration, temperature, angular rate */
     uint8_t raw[14];
     if (i2c_master_transmit_receive(mpu6050, &first, 1, raw, sizeof raw, 10) != ESP_OK) {
         return false;

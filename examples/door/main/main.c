@@ -1,5 +1,5 @@
-/* Learns what a knock at the door is. The button, short: "that was a knock"; for a second: "that was nothing";
-   for four seconds: undo the last lesson. */
+/* Learns to recognize a knock at the door. Press the button briefly to label a knock, hold it for a second to label
+   "nothing", or hold it for four seconds to undo the last lesson. */
 #include <string.h>
 
 #include "driver/usb_serial_jtag.h"
@@ -42,7 +42,7 @@ static void read_keyboard(void)
     }
 }
 
-/* The LED tells of lessons and knocks. */
+/* The LED signals lessons and knocks. */
 static void show_light(void)
 {
     static gossamer_light_t shown;

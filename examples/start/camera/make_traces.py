@@ -19,17 +19,17 @@ HERE = Path(__file__).parent
 SIDE, CAMERAS, TIMES = 96, 4, 12
 
 
-def scene(place: int, draw: np.random.Generator) -> Image.Image:
-    """Return a picture of the class at this place. Light, clutter and position vary, as they do for real cameras."""
+def scene(index: int, draw: np.random.Generator) -> Image.Image:
+    """Return a picture of the class with this index. Light, clutter and position vary, as they do for real cameras."""
     clutter = Image.fromarray(draw.integers(0, 256, (10, 10, 3), np.uint8)).resize(
         (SIDE, SIDE), Image.Resampling.NEAREST
     )
     wall = Image.new("RGB", (SIDE, SIDE), tuple(draw.integers(110, 230) + draw.integers(-25, 25, 3)))
     picture = Image.blend(wall, clutter.rotate(draw.uniform(-8, 8), fillcolor="gray"), draw.uniform(0.05, 0.35))
-    if place > 0:
-        colour = np.random.default_rng([9, place]).integers(0, 130, 3) + draw.integers(0, 30, 3)
+    if index > 0:
+        colour = np.random.default_rng([9, index]).integers(0, 130, 3) + draw.integers(0, 30, 3)
         circle = (*(SIDE / 2 + draw.uniform(-6, 6, 2)), draw.uniform(26, 34))
-        corners = (4, 24, 3, 5, 6)[(place - 1) % 5]
+        corners = (4, 24, 3, 5, 6)[(index - 1) % 5]
         ImageDraw.Draw(picture).regular_polygon(circle, corners, draw.uniform(-8, 8), tuple(colour.tolist()))
     pixels = np.asarray(picture) * draw.uniform(0.6, 1.1) + draw.normal(0, 3, (SIDE, SIDE, 3))
     return Image.fromarray(pixels.clip(0, 255).astype(np.uint8))

@@ -33,14 +33,13 @@ _IN_README: Final = {
     "each row that ends in a class": "each row that ends in its true value",
     "an outline of each class, with its mean and spread": "outlines of the rows, with their mean and spread",
     "an outline of each class": "outlines of the rows",
-    "lessons cost the other classes less": "lessons cost the earlier rows less",
 }
 
 
 def write_error_checks(fleet_file: Path, error: float, source: str) -> None:
     """Let a project's test and workflow fail well above the error of some `source`. Raises OSError."""
     project, limit = fleet_file.parent, f"{_MARGIN * error:.3g}"
-    text = _TEST.format(limit=float(limit), remark=f"This began {_MARGIN - 1:.0%} above the error of {source}.")
+    text = _TEST.format(limit=float(limit), remark=f"Initially {_MARGIN - 1:.0%} above the error of {source}.")
     (project / "tests/test_untaught.py").write_text(text.replace("%", " %"), "utf-8", newline="\n")
     write_ci(project, fleet_file.name, f"--target {float(limit)}", has_chip_job=False)
 

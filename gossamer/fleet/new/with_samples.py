@@ -25,10 +25,10 @@ _LINE: Final = f'samples = "{SAMPLES_FILE}" # boards rehearse these training sam
 _IN_README: Final = f"""
 ## Training samples in the firmware
 
-Boards rehearse the samples of `{SAMPLES_FILE}`, so that lessons cost the other classes less, and {_READERS}. Git \
-ignores that file, the folder `{OUT}/` and the library's copy of the samples, so back up the first two in another way. \
-It does not ignore `data/`. A clone builds without the samples, and warns. To do without them, remove `samples` from \
-`fleet.toml`.
+Boards rehearse the samples of `{SAMPLES_FILE}`, so that they forget less while they learn lessons, and \
+{_READERS}. Git ignores that file, the folder `{OUT}/` and the library's copy of the samples, so back up the first \
+two in another way. It does not ignore `data/`. A clone builds without the samples, and warns. To do without them, \
+remove `samples` from `fleet.toml`.
 """
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import gossamer
 
 FLEET = Path(__file__).parents[1] / "fleet.toml"
-MIN_ACCURACY = 0.85  # This began ten points below what the simulation reached.
+MIN_ACCURACY = 0.85  # Initially ten points below the simulated accuracy.
 
 
 def test_an_untaught_board_classifies_the_test_rows(tmp_path):

@@ -63,7 +63,7 @@ esp_err_t camera_open(void)
 bool camera_take(uint8_t *pixels, size_t side)
 {
     camera_fb_t *frame = esp_camera_fb_get();
-    if (frame) { /* it was taken right after the last picture; the next one is of now */
+    if (frame) { /* this frame is stale, since it was taken right after the last one */
         esp_camera_fb_return(frame);
         frame = esp_camera_fb_get();
     }

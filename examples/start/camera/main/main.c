@@ -10,16 +10,16 @@
 #include "freertos/task.h"
 #include "gossamer.h"
 
-#define SIDE 96 /* of the pictures that the model in camera.toml reads */
+#define SIDE 96 /* width and height of the input of the model in camera.toml */
 #define PICTURE_BYTES (3 * SIDE * SIDE)
 #define PERIOD_MS 1000 /* as rate_hz in camera.toml */
 #define POSE_MS 1500   /* from the last press until the picture that is taught, at least */
-#define WAIT_MS 3000   /* for that picture */
+#define WAIT_MS 3000   /* the timeout for that picture */
 
 static const char *const TAG = "camera";
 static atomic_uint pictures;
 
-/* Act on what is seen here. `event` is a place in `classes` of camera.toml, from 0. It is set when a class appears. */
+/* Act on what is seen here. `event` is an index into `classes` of camera.toml, from 0. It is set when a class appears. */
 static void on_window(void *ctx, const gossamer_guess_t *guess)
 {
     if (guess->event != GOSSAMER_UNKNOWN) {
@@ -65,7 +65,7 @@ void app_main(void)
     ESP_ERROR_CHECK(pixels ? ESP_OK : ESP_ERR_NO_MEM);
     controls_open();
     gossamer_start(&app);
-    xTaskCreatePinnedToCore(look_task, "look", 6144, pixels, 6, NULL, 1); /* Wi-Fi has the other processor */
+    xTaskCreatePinnedToCore(look_task, "look", 6144, pixels, 6, NULL, 1); /* Wi-Fi runs on the other core */
     for (;;) {
         teach(controls_wait());
     }

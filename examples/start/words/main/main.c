@@ -8,11 +8,11 @@
 #include "microphone.h"
 
 #define LISTEN_MS 2000
-#define HALF_WINDOW_MS 640 /* a window ends so long after its middle */
+#define HALF_WINDOW_MS 640 /* half the length of a window */
 
 static const char *const TAG = "words";
 
-/* Act on commands here, or switch pins in words.toml. `event` is a place in its `classes`, from 0. It is set once per
+/* Act on commands here, or switch pins in words.toml. `event` is an index into its `classes`, from 0. It is set once per
    spoken word, even during a lesson. */
 static void on_window(void *ctx, const gossamer_guess_t *guess)
 {
@@ -46,7 +46,7 @@ void app_main(void)
     static const gossamer_app_t app = {.on_window = on_window};
     controls_open();
     gossamer_start(&app);
-    xTaskCreatePinnedToCore(listen_task, "listen", 6144, NULL, 6, NULL, 1); /* Wi-Fi has the other processor */
+    xTaskCreatePinnedToCore(listen_task, "listen", 6144, NULL, 6, NULL, 1); /* Wi-Fi runs on the other core */
     for (;;) {
         teach(controls_wait());
     }

@@ -19,19 +19,20 @@ _COMMENTS: Final = {
     "target": "the number that boards answer with",
     "unknown_beyond": "standard deviations from the samples' mean; rows beyond it need lessons",
     "features": "in the order in which the application passes them",
-    "ranges": "they scale the features as the run did",
+    "ranges": "these scale the features as the run did",
     "scaling": "the traces that `fleet try` plays",
     "keep": "samples that each board stores",
-    "held_out": "the share of them on which a board validates",
-    "untaught": "a further board knows only what the others tell it",
+    "held_out": "the fraction of them that a board holds out for validation",
+    "untaught": "an extra board without lessons, which learns only from the others",
     "counts_per_unit": "they convert the readings to 16 bits; do not change",
     "scored_from_s": "the test samples begin here",
 }
 _README: Final = """\
 # Boards that continue the run `{run}`
 
-`gossamer new` made this fleet of that run, which it no longer needs. `fleet.toml` has the run's policy and schedule. \
-{start} `data/` has the samples that each board is taught in a trial, and those on which the boards are tested.
+`gossamer new` made this fleet from that run, which it no longer needs. `fleet.toml` has the run's policy and \
+schedule. {start} `data/` has the samples that each board is taught in a trial, and those on which the boards are \
+tested.
 
 ```console
 $ gossamer fleet try fleet.toml                        # runs the boards' firmware on those samples

@@ -16,7 +16,7 @@ _CONFIDENCE_MIN: Final = 0.5
 _README: Final = """\
 # Boards that recognize a signal in an Arduino sketch
 
-{origin} Held out: {method}. `data/{trace}` plays these to an untaught board. Rest without a `truth` is made up.
+{origin} Held out: {method}. `data/{trace}` plays these to an untaught board. Rest without a `truth` is synthetic.
 
 ```console
 $ gossamer fleet try fleet.toml                        # runs the boards' firmware on that trace
@@ -108,7 +108,7 @@ def _fleet_lines(plan: Plan, is_blank: bool, is_narrow: bool) -> list[str]:
     return [
         *lines,
         f"spacing_s = {spacing_of(plan) / plan.rate_hz:.3g} # between events; raise it if one gesture gets two answers",
-        f"debounce_s = {debounce_s:.3g} # this soon after an event, only a clear one counts",
+        f"debounce_s = {debounce_s:.3g} # within this time after an event, only a confident one is reported",
         f"unknown_below = {_CONFIDENCE_MIN} # raise it for fewer false alarms",
     ]
 
