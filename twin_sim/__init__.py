@@ -84,4 +84,4 @@ def _open(
 
         return LockstepPlace(job, run_dir, threads)
     mend = "sim has the engines numpy and native; host has one"
-    raise GossamerError(f"no place {where!r} with engine {engine!r}", None, mend)
+    raise GossamerError(f"no backend {where!r} with engine {engine!r}", None, mend)

@@ -131,4 +131,4 @@ def _too_few(tasks: Sequence[Task], samples: Samples) -> list[str]:
     count = len(samples.calibrating) + len(samples.held_out)
     if count >= ENOUGH or all(isinstance(task, Boxes) for task in tasks):
         return []
-    return [f"too few samples to judge the task: {count} can show only a large loss; give at least {ENOUGH}"]
+    return [f"too few samples to evaluate the task: {count} can show only a large loss; give at least {ENOUGH}"]

@@ -21,7 +21,7 @@ from gossamer.codegen.quantization.states import Feedback, States, find_feedback
 from gossamer.codegen.quantization.unsigned import real_range
 from gossamer.util.text import counted
 
-SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=true_answers to judge the task"
+SAVE: Final = "save it as numpy.savez(FILE, x=inputs), with y=true_answers to evaluate the task"
 _CLIPPED_MOST: Final = 0.1  # share of the elements; more means that the samples have another unit
 _ENOUGH: Final = 16  # distinct samples
 _CALIBRATING_MOST: Final = 500

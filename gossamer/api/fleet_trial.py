@@ -32,7 +32,7 @@ class FleetResult:
     folder: Path
     """The run folder, which has `report.html`, and which `gossamer fleet replay` reads."""
     accuracy: float | None
-    """The figure that `--min-accuracy` judges, from 0 to 1."""
+    """The figure that `--min-accuracy` checks, from 0 to 1."""
     found: float | None
     """The share of events, faults or finished runs that were found, from 0 to 1."""
     false_alarms_per_hour: float | None

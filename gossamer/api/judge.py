@@ -57,7 +57,7 @@ def judge(
     """Check a run, a run folder, a study or a fleet against thresholds, as the flags of the same names do.
 
     A run must also have finished without losing a node. `accept` names findings that `check_boards` lets pass.
-    `cases` selects the cases of a study that are judged. The verdict is true if every check passed, so a test can say
+    `cases` selects the cases of a study that are checked. The verdict is true if every check passed, so a test can say
     `assert gs.judge(run, min_accuracy=0.9)`.
 
     Raises: GossamerError if a threshold does not apply to this kind of result.

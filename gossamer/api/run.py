@@ -68,8 +68,8 @@ def run(
     `show=False` hides the progress, and issues warnings as `GossamerWarning`. `callback` receives an `Evaluation` with
     all nodes' weights at each evaluation. It may return a dictionary of numbers or of arrays [nodes], which become
     columns of the run (docs/experiments/studies.md). Its exceptions stop the run and reach the caller. With `stop_at`,
-    the run finishes as soon as its mean score reaches that value. `references=True` adds training on the pooled
-    samples, and nodes alone, to `Run.references`. `track` is the URI of an MLflow server or store.
+    the run finishes as soon as its mean score reaches that value. `references=True` adds the baselines of pooled
+    samples and nodes alone to `Run.references`. `track` is the URI of an MLflow server or store.
 
     The first Ctrl-C finishes the round, keeps its weights and raises KeyboardInterrupt. The same call with
     `resume=True` continues the newest run of this experiment.

@@ -79,9 +79,9 @@ class StudyResult:
         """Open a trial as an ordinary run, with its nodes, weights and report.
 
         The first call simulates the trial from the study's copies of its inputs into the subfolder `runs`, and checks
-        every node's weights after every round against the stored CRCs. If the study has several, `situation` is a key
-        of `ranking`, or has the values of the situation's columns in `table`, such as `{"link.loss": 0.2}`. `show`
-        shows the progress. Raises GossamerError.
+        every node's weights after every round against the stored CRCs. Of several grid points, `situation` selects one.
+        It is a key of `ranking`, or has the values of the grid's columns in `table`, such as `{"link.loss": 0.2}`.
+        `show` shows the progress. Raises GossamerError.
         """
         ending = self._of_experiments("runs")
         trial = chosen_trial(ending.study, case, seed, situation)
@@ -95,14 +95,14 @@ class StudyResult:
 
     @property
     def ranking(self) -> dict[str, list[Rank]]:
-        """The cases from best to worst, by the situation's name and the grid's values. With neither, the key is ""."""
+        """The cases from best to worst, for each grid point. In a study without any, the key is ""."""
         if isinstance(self.ending, FleetEnding):
             return self.ending.ranking
         return {where: ranking(cases) for where, cases in grouped(self.ending.found).items()}
 
     @property
     def references(self) -> dict[str, dict[str, float]]:
-        """The means over seeds of the scores in `Run.references`, with the same keys as `ranking`.
+        """The means over seeds of the baselines in `Run.references`, with the same keys as `ranking`.
 
         They take as many steps as the best case, with settings chosen on validation samples. A study of a fleet
         has none.
@@ -127,7 +127,7 @@ class StudyResult:
     ) -> Figure:
         """Draw each case's mean score over `x`, with its 95 % interval over seeds, as a matplotlib figure.
 
-        It is as wide as a column of a paper, and needs the extra `figures`. If there are several, `situation` is a
+        It is as wide as a column of a paper, and needs the extra `figures`. With a grid, `situation` is a
         key of `ranking`. With `ax`, it draws into those axes instead. Raises GossamerError.
         """
         ending = self._of_experiments("figures")

@@ -217,7 +217,7 @@ def print_imported(request: ImportRequest) -> None:
         known = sum(one.name is not None for one in board.judged)
         others = f" and {len(board.judged) - known:,} without a class" if known < len(board.judged) else ""
         first = f"learns for {target.learn_s:,} s" if target.learn_s else taught
-        print(f"  {board.name:{width}}  {first}, and is judged on {counted(known, 'example')}{others}")
+        print(f"  {board.name:{width}}  {first}, and is tested on {counted(known, 'example')}{others}")
     if target.fleet is None:
         form = f"{target.rate_hz:,} Hz" if target.sense is Sense.SOUND else "{1} x {0} pixels".format(*target.shape)
         print(f"There is no fleet file beside {request.out}, so the traces have {form}. A fleet for them needs")

@@ -200,12 +200,12 @@ def _scores(plan: Plan, found: Preview) -> list[str]:
         return lines
     lines += [
         f"  {found.forest:6.1%}  forest: a random forest trained on each {unit}'s mean, spread, minimum and maximum",
-        f"  {found.constant:6.1%}  for comparison: always answering the most common class",
+        f"  {found.constant:6.1%}  for comparison: predicting the majority class",
         *found.board_classes.weak_lines(f"{unit}s", others={"the forest": found.forest_classes}),
     ]
     if found.board <= found.constant and not (found.count and found.board_classes.tells_classes_apart):
         fix = "check the classes, or record more"
-        lines.append(f"warning: boards do no better than always answering the most common class; {fix}")
+        lines.append(f"warning: boards do no better than predicting the majority class; {fix}")
     elif found.behind_forest > _FAR_BEHIND:
         lines.append("warning: boards are far behind the forest; record more, or try another value of --as")
     return lines

@@ -56,7 +56,7 @@ def learn_tables(
     lines += [
         f"simulated accuracy on {counted(len(tables.tests), 'test row')}:",
         *(f"  {scores[name].accuracy:6.1%}  {meaning}" for name, meaning in _SCORES.items() if name in scores),
-        f"  {boards.constant:6.1%}  for comparison: always answering the most common class",
+        f"  {boards.constant:6.1%}  for comparison: predicting the majority class",
         *boards.weak_lines("rows", others={"the forest": scores["forest"]}),
     ]
     if untested := sorted(set(tables.samples.classes) - {one.name for one in boards.counts}):
@@ -118,7 +118,7 @@ def _no_gain_warnings(boards: ClassScores, tables: BoardTables) -> Iterator[str]
         fix = f"if a board measures {listed(copies)}, add --column +NAME for each; otherwise {fix}"
     if len(tables.samples.classes) > 2 and all(name.removeprefix("-").isdecimal() for name in tables.samples.classes):
         fix += "; if the classes are measured values, add --as number"
-    baseline = f"always answering the most common class ({constant:.1%})"
+    baseline = f"predicting the majority class ({constant:.1%})"
     yield f"warning: the boards do no better than {baseline}, beyond chance; {fix}"
 
 

@@ -17,7 +17,7 @@ from gossamer.fleet.trial.study_report import FleetEnding
 from gossamer.fleet.trial.study_verdict import check_fleet_study, judge_fleet_study
 from gossamer.report import score_writer
 from gossamer.results.guarantee import GUARANTEE_HEADING, guarantee_cell
-from gossamer.results.references import as_shown, constant_meaning, reference_label
+from gossamer.results.references import labelled
 from gossamer.runs import studying
 from gossamer.runs.judging.studies import check_study, judge_study
 from gossamer.runs.judging.thresholds import Thresholds
@@ -41,6 +41,7 @@ from gossamer.trials import (
     write_p,
     write_score,
 )
+from gossamer.trials.columns import WHERE_DEFINED
 from gossamer.trials.report import level_with_best, origin_notes
 from gossamer.util.quantities import significant
 
@@ -139,15 +140,14 @@ class _StudyPrinter(Printer):
                     rows[-1][-1] += f" ({met} of {len(found)} seeds)"
                 if is_private:
                     rows[-1].append(guarantee_cell(weakest_guarantee(found)))
-            for name, score in as_shown(reference_intervals(ending.references, where), is_private).items():
-                rows.append([f"({reference_label(name)})", write_score(score, metric), *[""] * (len(rows[0]) - 2)])
+            for name, score in labelled(reference_intervals(ending.references, where), metric, is_private).items():
+                rows.append([f"({name})", write_score(score, metric), *[""] * (len(rows[0]) - 2)])
             print()
             print_table(rows, left=range(len(rows[0])), least=[0, 15, 16, 8])
             for line in setting_lines(cases):
                 print(in_line(line))
         if ending.references:
-            print("\nthe baselines in brackets take as many steps as the best case, with validated settings")
-            print(f"the constant answer is {constant_meaning(metric)}")
+            print("\nthe trained baselines in brackets take as many steps as the best case, with validated settings")
         if target is not None:
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         if note := network_note(ending.found):
@@ -155,7 +155,8 @@ class _StudyPrinter(Printer):
         for text in origin_notes(ending.found):
             print(f"\n{in_line(text)}")
         out = ending.folder
-        print(f"\ntable: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
+        print(f"\n{WHERE_DEFINED}")
+        print(f"table: {out / 'table.csv'}\ncurves: {out / 'curves.csv'}\nreport: {out / 'report.html'}")
 
 
 def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[str, Any]:

@@ -171,7 +171,7 @@ def _policy(policy: PolicySection, network: Model, data: DataSection) -> Iterato
         if policy.head > 0 and policy.segments == 1:
             yield (
                 ("policy", "segments"),
-                "is 1, so no segment is left to draw besides the head",
+                "is 1, so no segment is left besides that of the most changed weights",
                 "allowed 2 or more when policy.head is set",
             )
         yield from _score(policy, network, data)
@@ -239,7 +239,7 @@ def _liars(faults: FaultsSection, experiment: ExperimentSection) -> Iterator[Fin
         if faults.liars:
             yield ("faults", key), 'has no effect with lie = "none"', "remove it"
         elif key != "attack" or "liars" not in given:
-            yield ("faults", key), "has no effect without liars", "set faults.liars above 0, or remove it"
+            yield ("faults", key), "has no effect without Byzantine nodes", "set faults.liars above 0, or remove it"
     if isinstance(faults.liars, tuple):
         if beyond := [node for node in faults.liars if node >= nodes]:
             yield ("faults", "liars"), f"names node {beyond[0]}", f"the nodes are 0 .. {nodes - 1}"

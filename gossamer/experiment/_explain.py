@@ -39,7 +39,7 @@ _PART_OF_EPOCH: Final = (
 UNWEIGHTED: Final = "links have no weights: a graph only says who sends to whom, and the policy decides the weights"
 WEIGHTS_IN_RULE: Final = (
     "to mix with your own weights, write a rule that reads them from a constant table, such as "
-    "MIXING[self.node, self.peer(place)] in examples/rules/base_graph.py"
+    "MIXING[self.node, self.peer(index)] in examples/rules/base_graph.py"
 )
 
 

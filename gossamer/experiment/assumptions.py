@@ -186,7 +186,7 @@ def _several_classes(counts: NDArray[np.int64]) -> Breach:
     if not (single := int((held.max(axis=1) >= _ONE_CLASS * held.sum(axis=1)).sum())):
         return None
     what = f"one class makes up at least {_ONE_CLASS:.0%} of the samples on {single} of {len(held)} nodes"
-    return what, "choose gist with a head, as in `gossamer new`"
+    return what, "choose gist with policy.head, as in the gist.toml of `gossamer new`"
 
 
 def _liars(e: Setup) -> Breach:
@@ -223,9 +223,9 @@ def _few_liars(e: Setup) -> Breach:
         return None
     heard, suspects = _liars_heard(e), values.get("suspects", 0)
     if (most := max(heard, default=(0, 0))[0]) > suspects:
-        return f"a node hears {most} liars, not {suspects}", f"raise policy.suspects to {most}"
+        return f"a node has {most} Byzantine neighbours, not {suspects}", f"raise policy.suspects to {most}"
     if any(0 < lying == senders for lying, senders in heard):
-        return "a node hears only liars", "add links"
+        return "a node has only Byzantine neighbours", "add links"
     return None
 
 
@@ -239,9 +239,12 @@ def _overrun_merge(e: Setup) -> Breach:
     heard = _liars_heard(e)
     if outvoted := [(lying, senders) for lying, senders in heard if 2 * lying > senders]:
         lying, senders = max(outvoted)
-        return f"fails if most of a node's neighbours lie, as {lying} of {senders} do here", "add links"
+        return f"fails if most of a node's neighbours are Byzantine, as {lying} of {senders} are here", "add links"
     if policy.robust == "trimmed" and (most := max(heard, default=(0, 0))[0]) > policy.trim:
-        return f"withstands policy.trim = {policy.trim} liars, but a node hears {most}", f"raise it to {most}"
+        return (
+            f"withstands policy.trim = {policy.trim} Byzantine neighbours, but a node has {most}",
+            f"raise it to {most}",
+        )
     return None
 
 
@@ -325,9 +328,9 @@ ASSUMPTIONS: Final = {
     "several classes": _Assumption(
         "that each node has samples of several classes", lambda _: None, in_data=_several_classes
     ),
-    "liars": _Assumption("attackers", _liars, on_boards="no board lies"),
+    "liars": _Assumption("attackers", _liars, on_boards="no board attacks"),
     "honest majority": _Assumption("at least 2 * suspects + 2 neighbours", _honest_majority),
-    "few liars": _Assumption("at most policy.suspects liars and some honest nodes among the neighbours", _few_liars),
+    "few liars": _Assumption("some honest neighbours, and at most policy.suspects Byzantine ones", _few_liars),
     "selection": _Assumption(
         "that a merge leaves out policy.suspects models", _selection, required_if=_selects_nowhere
     ),

@@ -125,4 +125,8 @@ def unfit_for_attack(experiment: Setup) -> Iterator[Finding]:
     elif experiment.burst.speakers is not None:
         yield _KEY, "tells each victim something else, but a burst broadcasts its messages", "use faults.lie"
     elif experiment.faults.attack == "isolation" and experiment.policy.name == "fedavg":
-        yield _KEY, "isolates a node from its neighbours, but with fedavg, liars send only to the server", None
+        yield (
+            _KEY,
+            "isolates a node from its neighbours, but with fedavg, Byzantine nodes send only to the server",
+            None,
+        )

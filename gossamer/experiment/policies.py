@@ -85,7 +85,7 @@ class GistPolicy(_Policy):
     segments: Count16 = 5
     """Number of segments."""
     sends: Annotated[int, Field(ge=0, le=65535)] = 7
-    """Number of segments that a node draws and sends per round. With 0, it sends only the head."""
+    """Number of segments that a node draws and sends per round. With 0, it sends only the weights of `head`."""
     threshold: Count16 = 5
     """A node merges only when at least this many messages are waiting."""
     unit: Literal["parameter", "kernel", "channel", "layer", "chunk"] = "parameter"
@@ -119,7 +119,8 @@ class GistPolicy(_Policy):
     base: Factor = 1.0
     """Above 1, segments are drawn in proportion to `base` raised to their share of the importance."""
     head: Beta = 0.0
-    """Fraction of the total importance that forms the head, a segment that goes to every neighbour. 0 disables it."""
+    """Send the most important weights, up to this fraction of the total importance, to every neighbour. With a
+    score that measures change, these are the most changed weights. 0 disables it."""
     spread: Literal["uniform_with_replacement", "uniform_without_replacement", "balanced", "round_robin"] = (
         "uniform_with_replacement"
     )

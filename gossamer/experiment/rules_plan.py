@@ -101,11 +101,11 @@ def _unmeant_lies(experiment: Setup) -> Iterator[str]:
     """Warn if liars do not attack, or may do so twice."""
     faults = experiment.faults
     if faults.has_attack and reads_lies(experiment):
-        yield "faults.attack: the rules read `lies`, so the attack comes on top of whatever they let liars do"
+        yield "faults.attack: the rules read `lies`, so the attack comes on top of whatever they let Byzantine nodes do"
     if faults.has_attack and faults.liar_count == experiment.experiment.nodes and experiment.policy.name != "fedavg":
         yield "faults.liars: includes every node, so the attack has no victim; lower it"
     if faults.liars and faults.attack is None and faults.lie == "none" and not reads_lies(experiment):
-        yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose a lie'
+        yield 'faults.lie: is "none", and the policy has no attack of its own, so no node attacks; choose another value'
 
 
 def reads_lies(experiment: Setup) -> bool:

@@ -85,7 +85,7 @@ class Setup(Section):
 
     @property
     def honest_mask(self) -> Bool:
-        """Whether each node counts in the results, [N]. Liars do not, unless all nodes lie."""
+        """Whether each node counts in the results, [N]. Byzantine nodes do not, unless all nodes are Byzantine."""
         liars = self.liar_mask
         return liars if liars.all() else ~liars
 

@@ -204,4 +204,4 @@ def _notes(search: Search, finalists: Sequence[Finalist]) -> Iterator[str]:
     if not search.is_trainable(finalists[0].architecture, times=2):
         yield "the result is nearly the largest model that this effort can train; a higher --effort tries larger ones"
     if search.problem.fleet is not None:
-        yield "the weights have seen these traces, so use other recordings to judge the fleet with `gossamer fleet try`"
+        yield "the weights have seen these traces, so use other recordings to test the fleet with `gossamer fleet try`"

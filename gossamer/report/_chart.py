@@ -19,7 +19,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from gossamer.report.markup import for_script, points, tenths
 from gossamer.report.numbers import amount, compact, percent, score_writer, size
-from gossamer.results.references import reference_kind, reference_label
+from gossamer.results.references import reference_kind
 from gossamer.spec.metric import Metric
 
 SPREAD = 5  # numbers that sum up the nodes of a round
@@ -169,7 +169,7 @@ def chart(
 
     `show` writes a value. `log` has decades where values span enough of them, `share` more room near 1. `steps` draws
     values that hold until the next. `axis` names what x is; whole numbers, unless `show_x` writes it.
-    `references` are scores, as in `Run.references`, which are drawn as level lines.
+    `references` are the baselines' scores by their labels, which are drawn as level lines.
     """
     drawn = [s for s in series if len(s.x)]
     if axis == "round" and (step := max((s.step for s in drawn), default=1)) > 1:
@@ -181,7 +181,11 @@ def chart(
     least, greatest = min(float(s.least.min()) for s in drawn), max(float(s.greatest.max()) for s in drawn)
     levels = references or {}
     # The constant answer is drawn only where it fits: it would squeeze the curves of a good run.
-    trained = [score for name, score in levels.items() if name != "constant" and (share or score < _FAR * greatest)]
+    trained = [
+        score
+        for name, score in levels.items()
+        if reference_kind(name) != "constant" and (share or score < _FAR * greatest)
+    ]
     least, greatest = min([least, *trained]), max([greatest, *trained])
     y = _share_axis(least, greatest) if share else _y_axis(least, greatest, log)
     grid = _grid(x, y, show, axis, show_x or (lambda value: str(int(value))))
@@ -304,7 +308,7 @@ def _reference_lines(references: Mapping[str, float], y: Axis, show: Callable[[f
         at = float(y(score))
         label_x, anchor = places[reference_kind(name)]
         label_y = at - 4 if at > _LABEL_ROOM else at + _LABEL_ROOM - 2
-        label = escape(f"{reference_label(name)} {show(score)}")
+        label = escape(f"{name} {show(score)}")
         shapes.append(
             f'<g class="reference"><line x1="{_LEFT}" x2="{right}" y1="{at:.1f}" y2="{at:.1f}"/>'
             f'<text x="{label_x}" y="{label_y:.1f}" text-anchor="{anchor}">{label}</text></g>'

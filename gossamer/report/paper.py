@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from gossamer.errors import GossamerError, RunError
 from gossamer.results.moments import Course, History, courses
 from gossamer.results.recorded import Recorded, history_of
-from gossamer.results.references import as_shown, reference_kind, reference_label
+from gossamer.results.references import labelled, reference_kind
 from gossamer.spec.metric import Metric
 from gossamer.util.installing import install_extra
 from gossamer.util.outputs import check_outputs
@@ -100,7 +100,7 @@ def run_figure(run: Recorded, axis: Axis, ax: Axes | None = None) -> Figure:
     x, (known,) = along(axis, [history])
     name = "nodes" if ax is None else run.folder.name
     curve = Curve(name, x, np.nanmean(known, axis=1), np.nanmin(known, axis=1), np.nanmax(known, axis=1))
-    return draw_curves([curve], axis, run.metric, as_shown(run.references, "privacy" in run.info), ax)
+    return draw_curves([curve], axis, run.metric, labelled(run.references, run.metric, "privacy" in run.info), ax)
 
 
 def write_run_figures(run: Recorded) -> Path:
@@ -150,7 +150,7 @@ def draw_curves(
     for name, score in references.items():
         if dashes := _REFERENCE_DASHES.get(reference_kind(name)):
             level = metric.factor * score
-            lines.append(plot.axhline(level, color="0.35", linewidth=0.7, dashes=dashes, label=reference_label(name)))
+            lines.append(plot.axhline(level, color="0.35", linewidth=0.7, dashes=dashes, label=name))
     plot.autoscale(axis="x")  # Setting a limit ends this, and `ax` may get the curves of a longer run later.
     plot.set_xlim(left=0)
     plot.xaxis.set_major_locator(MaxNLocator(6, steps=[1, 2, 5, 10], integer=axis == "rounds"))

@@ -60,7 +60,7 @@ def event_words(event: Mapping[str, Any]) -> str:
 def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], *, with_notes: bool) -> str:
     """Return the table of final figures, aligned for a terminal, and the notes on the runs' costs."""
     score = f"{score_heading(runs)} (min .. max)"
-    rows = [["run", "place", "rounds", "equal", score, "bytes sent", seconds_heading(runs)]]
+    rows = [["run", "backend", "rounds", "equal", score, "bytes sent", seconds_heading(runs)]]
     for number, run in enumerate(runs):
         found = comparisons[number - 1] if number else None
         equal = f"{found.equal_rounds} of {found.rounds}" if found and found.rounds else "-"

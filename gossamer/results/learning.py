@@ -63,14 +63,14 @@ def learning_warnings(
     if _has_collapsed(metric, best, final, constant, samples):
         what = (
             f"the {metric.label} collapsed from {metric.show(best)} in round {best_round} to {metric.show(final)}, "
-            f"and a constant answer ({constant_meaning(metric)}) scores {metric.show(constant)}"
+            f"and {constant_meaning(metric)} scores {metric.show(constant)}"
         )
         return [f"{what}; {_likely_fix(experiment) or 'lower train.lr, or let a schedule lower it'}"]
     is_decisive = not metric.is_fraction or samples * (1 - constant) >= _FEWEST_MISTAKES
     if is_decisive and not _beats(metric, final, constant):
-        what = f"the final {metric.label} of {metric.show(final)} is no real gain over a constant answer"
+        what = f"the final {metric.label} of {metric.show(final)} is no real gain over {constant_meaning(metric)}"
         fix = _likely_fix(experiment) or f"{_rate_fix(experiment)}, and check that the features can predict the targets"
-        return [f"{what} ({constant_meaning(metric)}), which scores {metric.show(constant)}; {fix}"]
+        return [f"{what}, which scores {metric.show(constant)}; {fix}"]
     if fall := _lasting_fall(metric, means[measured].tolist(), constant, samples):
         peak, low = (f"{metric.show(means[measured[at]])} in round {measured[at]}" for at in fall)
         what = f"the {metric.label} collapsed from {peak} to {low}, and may not have recovered at {metric.show(final)}"
@@ -83,7 +83,9 @@ def _explosion(metric: Metric, means: NDArray[np.float64], constant: float) -> l
     if metric.is_fraction or not len(means) or not 0 < _EXPLODED * constant < means[-1] < math.inf:
         return []
     what = f"the {metric.label} has exploded to {metric.show(means[-1])}"
-    return [f"{what}, and a constant answer scores {metric.show(constant)}; lower train.lr, or scale the features"]
+    return [
+        f"{what}, and {constant_meaning(metric)} scores {metric.show(constant)}; lower train.lr, or scale the features"
+    ]
 
 
 def pooled_warnings(experiment: Experiment, references: Mapping[str, float], score: float) -> list[str]:

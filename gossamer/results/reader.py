@@ -95,7 +95,7 @@ class Run(Recorded):
     ) -> Model:
         """Put the last weights of a `node`, or the "mean" of all, into a PyTorch or Keras model, and return that.
 
-        The default is the first honest node, and the mean leaves out liars.
+        The default is the first honest node, and the mean leaves out Byzantine nodes.
 
         The model must have the architecture that the run trained. The run's scalings are folded into its first and
         last layer, so in evaluation mode it takes the same samples as `predict`, and a regression gives the targets'

@@ -147,7 +147,7 @@ class Recorded:
 
     @property
     def place(self) -> str:
-        """Where the nodes ran, and with which engine."""
+        """The backend that ran the nodes, with its engine."""
         place, engine = self.info["place"], self.info["engine"]
         return f"{place} ({engine})" if place == "sim" else str(place)  # elsewhere there is but one
 
@@ -176,12 +176,12 @@ class Recorded:
 
     @cached_property
     def honest(self) -> NDArray[np.bool_]:
-        """Whether each node counts in the run's scores, [N]. Those of `faults.liars` do not, unless all nodes lie."""
+        """Whether each node counts in the run's scores, [N]. Byzantine nodes do not, unless all are Byzantine."""
         return self.experiment.honest_mask
 
     @cached_property
     def score(self) -> NDArray[np.float64]:
-        """The task's metric on the test samples, [R, N]; NaN for liars, and where there was no evaluation."""
+        """The task's metric on the test samples, [R, N]; NaN for Byzantine nodes, and where there was no evaluation."""
         return self.score_at(slice(None))
 
     def score_at(self, index: Any) -> NDArray[np.float64]:
@@ -203,10 +203,10 @@ class Recorded:
 
     @property
     def references(self) -> dict[str, float]:
-        """Scores to compare the result with, on the same test samples.
+        """The baselines: scores to compare the result with, on the same test samples.
 
-        `constant` is that of the best answer that ignores the input; runs of versions before 0.10.3 lack it. With
-        `references=True`, a run adds `pooled` for the union of the nodes' samples trained in one place, and `alone`
+        `constant` is that of the best prediction that ignores the input; runs of versions before 0.10.3 lack it. With
+        `references=True`, a run adds `pooled` for the union of the nodes' samples trained centrally, and `alone`
         for nodes that share nothing.
         """
         return stored_references(self.info.get("references"))

@@ -8,15 +8,20 @@ from typing import Final
 from gossamer.results.guarantee import NOT_PRIVATE
 from gossamer.spec.metric import Metric
 
-# The keys of `Run.references`, in the order in which they are shown, and what people read in their place.
-REFERENCES: Final = {"pooled": "pooled samples", "alone": "nodes alone", "constant": "constant answer"}
+REFERENCES: Final = (
+    "pooled",
+    "alone",
+    "constant",
+)  # The keys of `Run.references`, in the order in which they are shown.
+_TRAINED: Final = {"pooled": "pooled samples", "alone": "nodes alone"}
+_CONSTANT: Final = {"accuracy": "majority class", "rmse": "predicting the mean"}
 _MARK: Final = f", {NOT_PRIVATE}"
 
 
 def constant_meaning(metric: Metric) -> str:
-    """Say what the constant answer is."""
-    meanings = {"accuracy": "always the most common class", "rmse": "always the mean"}
-    return meanings.get(metric.name, "the best answer that ignores the input")
+    """Name the baseline that ignores the input, as the subject of a sentence."""
+    meanings = {"accuracy": "predicting the majority class", "rmse": "predicting the mean"}
+    return meanings.get(metric.name, "the best constant prediction")
 
 
 def stored_references(values: object) -> dict[str, float]:
@@ -26,23 +31,18 @@ def stored_references(values: object) -> dict[str, float]:
     return {name: float(values[name]) for name in REFERENCES if isinstance(values.get(name), int | float)}
 
 
-def as_shown[T](references: Mapping[str, T], beside_private: bool) -> dict[str, T]:
-    """Prepare references for a table or a chart. Beside private results, the keys of the trained ones get a mark."""
-    mark = _MARK if beside_private else ""
-    return {name if name == "constant" else name + mark: references[name] for name in REFERENCES if name in references}
+def reference_label(key: str, metric: Metric, beside_private: bool = False) -> str:
+    """Return what people read for a baseline. Beside private results, the trained ones get a mark."""
+    if key in _TRAINED:
+        return _TRAINED[key] + (_MARK if beside_private else "")
+    return _CONSTANT.get(metric.name.removeprefix("local_"), "constant prediction")
 
 
-def reference_kind(key: str) -> str:
-    """Return the key of `REFERENCES` for a key from `as_shown`."""
-    return key.removesuffix(_MARK)
+def reference_kind(label: str) -> str:
+    """Return the key of the baseline that has this label."""
+    return next((key for key, own in _TRAINED.items() if label.startswith(own)), "constant")
 
 
-def reference_label(key: str) -> str:
-    """Return what people read for a key from `as_shown`."""
-    kind = reference_kind(key)
-    return REFERENCES[kind] + key.removeprefix(kind)
-
-
-def labelled[T](references: Mapping[str, T], beside_private: bool) -> dict[str, T]:
-    """Return references by the names that people read."""
-    return {reference_label(key): value for key, value in as_shown(references, beside_private).items()}
+def labelled[T](references: Mapping[str, T], metric: Metric, beside_private: bool) -> dict[str, T]:
+    """Return baselines by their labels, for a table or a chart."""
+    return {reference_label(key, metric, beside_private): references[key] for key in REFERENCES if key in references}

@@ -31,7 +31,7 @@ def traffic_warnings(experiment: Experiment, sums: Mapping[str, NDArray[Any]], o
     silent = (present & (sums["frames_sent"] == 0)).nonzero()[0].tolist()
     fix = "check that the nodes have peers"
     if own:
-        fix += ", and that `share` calls send(place), or gives `send` the number that a pack method returned"
+        fix += ", and that `share` calls send(index), or gives `send` the number that a pack method returned"
     if len(silent) == present.sum():
         return [f"no message was sent, so each node learned alone; {fix}"]
     if experiment.data.partition == "nodes":  # Nodes without samples only merge, and have a warning of their own.

@@ -107,7 +107,7 @@ def _copied(message: Arrays) -> Arrays:
 
 
 class AttackView:
-    """What an attack knows about one message from a liar to an honest node.
+    """What an attack knows about one message from a Byzantine node to an honest node.
 
     A message is a vector [P], or the arrays that the rules packed. If it carries only some coordinates, the others hold
     the sender's weights, or zeros if the policy sends something else than weights.
@@ -120,7 +120,7 @@ class AttackView:
     victim: int
     """The node that receives. FedAvg's server has the id 65534."""
     position: int
-    """Which of the liar's messages to this victim it is, from 0. Of other nodes, the view shows the message at the
+    """Which of the sender's messages to this victim it is, from 0. Of other nodes, the view shows the message at the
     same position, or their last one."""
     field: float
     """The message's weight field. Assign to it to forge that, too."""
@@ -145,7 +145,7 @@ class AttackView:
 
     @cached_property
     def message(self) -> Arrays:
-        """What the liar would have sent if it were honest."""
+        """What the sender would have sent if it were honest."""
         return _copied(self._true.arrays)
 
     @property
@@ -169,7 +169,7 @@ class AttackView:
 
     @cached_property
     def heard_liars(self) -> list[int]:
-        """The liars that do, including this one."""
+        """The Byzantine nodes that do, including this one."""
         return [node for node in self._senders if node in self._observed.liars]
 
     @cached_property
@@ -192,7 +192,7 @@ class AttackView:
 
     @property
     def liars(self) -> list[int]:
-        """All liars, in ascending order."""
+        """All Byzantine nodes, in ascending order."""
         return sorted(self._observed.liars)
 
     @property
@@ -202,7 +202,7 @@ class AttackView:
 
     @cached_property
     def rng(self) -> np.random.Generator:
-        """A generator whose numbers depend only on the seed, round, liar, victim and position."""
+        """A generator whose numbers depend only on the seed, round, sender, victim and position."""
         return np.random.default_rng([*divmod(self.seed, 2**32), self.round, self.liar, self.victim, self.position])
 
     def weights(self, node: int) -> F32:

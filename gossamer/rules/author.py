@@ -125,8 +125,7 @@ class Rules:
     """The base class of policies and schedules.
 
     docs/experiments/rules.md describes the language and the methods that a subclass can define.
-    A peer's *place* is its index in
-    the node's list of peers, which is sorted by id.
+    The parameter `place` is a peer's index in the node's list of peers, which is sorted by id.
     """
 
     everybody: ClassVar[bool] = False
@@ -137,7 +136,7 @@ class Rules:
     """The name of a kept array of the model's size that is tested, reported and exported instead of `w`."""
 
     peers: np.uint32
-    """The number of the node's peers in this round. They have the places 0, 1, ... in the order of their ids."""
+    """The number of the node's peers in this round. They have the indices 0, 1, ... in the order of their ids."""
     peers_max: np.uint32
     """The largest number of peers that any node has."""
     nodes: np.uint32
@@ -258,9 +257,9 @@ class Rules:
         return np.uint32(block[2])
 
     def peer(self, place: Any) -> Any:
-        """Return the id of the peer at `place`.
+        """Return the id of the peer with the index `place`.
 
-        On a directed graph, the nodes that only send to this node have the places after those of the peers.
+        On a directed graph, the nodes that only send to this node have the indices after those of the peers.
         """
         if (source := source_at(self._state.peer_ids, int(place))) is not None:
             return np.uint32(source)
@@ -345,7 +344,7 @@ class Rules:
         return _waiting(self, message).field
 
     def sender(self, message: Any) -> Any:
-        """Return the place of the peer that a waiting message came from."""
+        """Return the index of the peer that a waiting message came from."""
         return np.uint32(_waiting(self, message).sender)
 
     def arrived(self, message: Any) -> Any:
@@ -357,7 +356,7 @@ class Rules:
         return np.float32(_waiting(self, message).arrived)
 
     def choose(self, count: Any, *where: Any) -> Any:
-        """Choose distinct peers at random, and write their places to `out` in ascending order.
+        """Choose distinct peers at random, and write their indices to `out` in ascending order.
 
         It returns the number chosen, which is `count`, or the number of peers if that is smaller. Call it as
         `choose(count, out)`, or as `choose(count, first, out)` to give the index of the first random draw.

@@ -96,9 +96,9 @@ def drive(
     first = place.start(recorder.committed)
     if not 0 <= first <= recorder.committed:
         raise RunError(
-            f"the place continues from round {first}",
+            f"the backend continues from round {first}",
             str(recorder.folder),
-            "this is a bug in the place's implementation",
+            "this is a bug in the backend's implementation",
         )
     recorder.truncate(first)
     recorder.reopen()

@@ -23,7 +23,7 @@ from gossamer.results.drafts import untranslated_note
 from gossamer.results.extra_columns import node_means
 from gossamer.results.own_files import is_free
 from gossamer.results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
-from gossamer.results.references import constant_meaning, labelled
+from gossamer.results.references import labelled
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.folders import folder_to_resume, new_folder
 from gossamer.runs.jobs import load, prepare
@@ -413,14 +413,15 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     watcher.conclude(f"run folder: {folder}\nreport: {folder / 'report.html'}")
     watcher.conclude(f"{run.metric.label} {accuracy_text(run)}, {run.bytes_sent:,} bytes sent")
     if not run.honest.all():
-        watcher.conclude(f"  of the honest nodes; the liars are {ranges((~run.honest).nonzero()[0].tolist())}")
+        watcher.conclude(
+            f"  of the honest nodes; the Byzantine nodes are {ranges((~run.honest).nonzero()[0].tolist())}"
+        )
     if run.experiment.data.kind == "fleet" and run.experiment.burst.on:
         watcher.conclude(f"  {_bytes_on_boards(run)}")
-    if references := labelled(run.references, run.privacy is not None):
-        meaning = f" ({constant_meaning(run.metric)})" if "constant" in run.references else ""  # It comes last.
+    if references := labelled(run.references, run.metric, run.privacy is not None):
         separator = ", " if run.privacy is None else "; "
         scores = separator.join(f"{label} {run.metric.show(score)}" for label, score in references.items())
-        watcher.conclude(f"for comparison: {scores}{meaning}")
+        watcher.conclude(f"for comparison: {scores}")
     if by_class := stored_class_scores(run.info.get("classes")):
         whose = f", as a mean over {by_class.models} of the nodes" if by_class.models > 1 else ", on one of the nodes"
         for line in by_class.weak_lines("samples", whose * (run.nodes > 1)):

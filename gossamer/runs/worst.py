@@ -90,7 +90,7 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
     if file.exists() or file.is_symlink():
         raise RunError("exists", str(file), "name another with --out, or delete it")
     if experiment.faults.event:
-        watcher.say("note: the experiment's own [[faults.event]] are ignored; its liars are kept")
+        watcher.say("note: the experiment's own [[faults.event]] are ignored; its Byzantine nodes are kept")
     with on_this_machine(request.jobs, _BATCH, watcher, [experiment]) as workers:
         search = _Search(experiment, request, limits, workers, watcher)
         schedule = search.shrink(search.search())

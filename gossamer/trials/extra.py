@@ -20,6 +20,14 @@ def extra_heading(name: str) -> str:
     return f"{name}, %" if is_share(name) else name
 
 
+def built_in_headings(found: Seeds) -> list[str]:
+    """Return the headings of the extra columns whose meaning is known, unlike that of the user's own."""
+    known = {"consensus_distance", "mean_model_loss", "macro_f1", "local_loss"}
+    for metric in {outcome.metric.name.removeprefix("local_") for _, outcome in found}:
+        known |= {metric, f"mean_model_{metric}", f"local_{metric}"}
+    return [extra_heading(name) for name in extra_names(found) if name in known]
+
+
 def extra_cell(name: str, own: Seeds) -> str:
     """Write a column's last value as the mean over seeds, with its interval."""
     values = [outcome.extra_means(name)[-1] for _, outcome in own]

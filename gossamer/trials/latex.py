@@ -9,7 +9,7 @@ from typing import Final
 from unicodedata import normalize
 
 from gossamer.results.guarantee import NOT_PRIVATE, guarantee_cell
-from gossamer.results.references import REFERENCES, as_shown, reference_label
+from gossamer.results.references import labelled, reference_label
 from gossamer.spec.metric import Metric
 from gossamer.trials.file import Study
 from gossamer.trials.privacy import has_privacy, weakest_guarantee
@@ -94,7 +94,7 @@ def _stacked(study: Study, found: Found, references: References) -> tuple[int, l
                 cells.append(_guarantee(cases[place.name]))
             lines.append(_row(*cells))
         for name, score in reference_intervals(references, where).items():
-            cells = [f"({REFERENCES[name]})", _score(score, metric), "", ""]
+            cells = [f"({reference_label(name, metric)})", _score(score, metric), "", ""]
             if is_private:
                 cells.append("" if name == "constant" else NOT_PRIVATE)
             lines.append(_row(*cells))
@@ -125,10 +125,10 @@ def _side_by_side(study: Study, found: Found, references: References) -> tuple[i
             if is_private:
                 guarantees = (_guarantee(cases[case]) if case in cases else _MISSING for cases in columns)
                 lines.append(_row(rf"\quad {_GUARANTEE}", *guarantees))
-        baselines = [as_shown(reference_intervals(references, where), is_private) for where in situations]
+        baselines = [labelled(reference_intervals(references, where), metric, is_private) for where in situations]
         for name in dict.fromkeys(name for column in baselines for name in column):
             cells = (_score(column[name], metric) if name in column else _MISSING for column in baselines)
-            lines.append(_row(f"({reference_label(name)})", *cells))
+            lines.append(_row(f"({name})", *cells))
     return 1 + len(names), lines
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 
 from gossamer.report import COLORS, score_writer
 from gossamer.report.costs import basis
 from gossamer.results.guarantee import GUARANTEE_HEADING, guarantee_cell
-from gossamer.results.references import reference_label
 from gossamer.spec.metric import Metric
+from gossamer.trials.columns import Column, legend
 from gossamer.trials.extra import extra_cell, extra_heading
 from gossamer.trials.file import Study
 from gossamer.trials.privacy import weakest_guarantee
@@ -35,8 +35,23 @@ from gossamer.util.statistics import Interval, Rank, one_interval
 
 def references_table(values: Mapping[str, Interval], metric: Metric, *, with_note: bool) -> str:
     """Return the table of a situation's baselines; nothing if it has none."""
-    rows = [html_row(reference_label(name), [write_score(value, metric)], False) for name, value in values.items()]
+    rows = [html_row(name, [write_score(value, metric)], False) for name, value in values.items()]
     return html_table(escape(REFERENCES_NOTE) if with_note else "", ["baseline", metric.heading], rows) if rows else ""
+
+
+def ranking_headings(study: Study, is_private: bool) -> tuple[list[str], list[str], list[str]]:
+    """Return the headings of the three ranking tables."""
+    metric = study.metric
+    good = ["case", metric.heading, "gap to the best", "p", worst_heading(metric), "SD over nodes", "fairness"]
+    if is_private:
+        good.insert(2, GUARANTEE_HEADING)
+    sent = ["case", "MB sent per node"]
+    spent = ["case", "modelled seconds", "J per node"]
+    if study.target is not None:
+        goal = score_writer(metric)(study.target)
+        sent += [f"rounds to {goal}", "MB per node until then", "seeds that reached it"]
+        spent += [f"modelled seconds to {goal}", "J per node until then"]
+    return good, sent, spent
 
 
 def ranking_tables(
@@ -46,32 +61,22 @@ def ranking_tables(
 
     The cases that are `drawn` get the colours of their lines. Without any, the tables do not repeat their notes.
     """
-    metric, target = study.metric, study.target
     compared = with_common_seeds(cases)
     seeds = [trial.seed for trial, _ in compared[ranks[0].name]]
     if not seeds:
         return '<p class="card note">There is no ranking, because the cases have no completed seed in common.</p>'
-    good = ["case", metric.heading, "gap to the best", "p", worst_heading(metric), "SD over nodes", "fairness"]
-    if is_private:
-        good.insert(2, GUARANTEE_HEADING)
-    sent = ["case", "MB sent per node"]
-    spent = ["case", "modelled seconds", "J per node"]
-    if target is not None:
-        goal = score_writer(metric)(target)
-        sent += [f"rounds to {goal}", "MB per node until then", "seeds that reached it"]
-        spent += [f"modelled seconds to {goal}", "J per node until then"]
     rows = []
     for place in ranks:
         mark = escape(place.name)
         if place.name in drawn:
             mark = f'<span class="c{drawn.index(place.name) % COLORS}">&#9632;</span> {mark}'
-        cells = _cells(place, compared[place.name], target, is_private)
+        cells = _cells(place, compared[place.name], study.target, is_private)
         rows.append([html_row(mark, own, place.level) for own in cells])
     notes = _notes(cases, len(seeds)) if drawn else ("", "", "")
     if any(len(own) > len(seeds) for own in cases.values()):
         common = f"Only the seeds that all cases have completed count: {', '.join(map(str, seeds))}."
         notes = (f"{notes[0]} {common}", *notes[1:])
-    return "".join(map(html_table, notes, (good, sent, spent), zip(*rows, strict=True), strict=True))
+    return "".join(map(html_table, notes, ranking_headings(study, is_private), zip(*rows, strict=True), strict=True))
 
 
 def _cells(place: Rank, own: Found, target: float | None, is_private: bool) -> tuple[list[str], list[str], list[str]]:
@@ -130,6 +135,13 @@ def html_row(mark: str, cells: Sequence[str], level: bool) -> str:
     kind = ' class="level"' if level else ""
     figures = "".join(f"<td class=n>{cell}</td>" for cell in cells)
     return f"<tr{kind}><td><span class=label>{mark}</span></td>{figures}</tr>"
+
+
+def html_legend(names: Iterable[str], columns: Sequence[Column]) -> str:
+    """Return the section of a page that defines its headings."""
+    meanings = legend(names, columns).items()
+    items = "".join(f"<dt>{escape(name)}</dt><dd>{escape(meaning)}</dd>" for name, meaning in meanings)
+    return f'<h2>Columns</h2><dl class="card meanings">{items}</dl>'
 
 
 def html_table(note: str, names: Sequence[str], rows: Sequence[str]) -> str:

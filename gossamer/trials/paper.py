@@ -13,7 +13,7 @@ import numpy as np
 from gossamer.errors import GossamerError
 from gossamer.report import Axis, Curve, along, draw_curves, write_figures
 from gossamer.results.extra_columns import node_means
-from gossamer.results.references import as_shown
+from gossamer.results.references import labelled
 from gossamer.spec.metric import Metric
 from gossamer.trials.file import Study
 from gossamer.trials.privacy import has_privacy
@@ -38,9 +38,9 @@ def study_figure(
         (where,) = groups
     if where is None or where not in groups:
         fix = f"name one of {', '.join(map(repr, groups))}" if groups else "correct the trials that failed"
-        raise GossamerError("a figure shows one situation that has results", study.name, fix)
+        raise GossamerError("a figure shows one grid point that has results", study.name, fix)
     curves = [_curve(name, own, axis) for name, own in groups[where].items()]
-    baselines = as_shown(reference_means(references, where), has_privacy(found))
+    baselines = labelled(reference_means(references, where), study.metric, has_privacy(found))
     return draw_curves(curves, axis, study.metric, baselines, ax)
 
 

@@ -22,9 +22,9 @@ from gossamer.util.statistics import Interval, one_interval
 References = Sequence[tuple[Trial, Mapping[str, float]]]  # Each has the trial whose data and training it used.
 
 REFERENCES_NOTE: Final = (
-    "For comparison: the union of the nodes' samples trained in one place, nodes that share nothing, and the best "
-    "answer that ignores the input, such as the most common class or the mean. They take as many steps as the best "
-    "case, with an optimizer, a rate and a weight decay that were chosen on validation samples."
+    "For comparison: centralized training on all nodes' samples, nodes that share nothing, and the best prediction "
+    "that ignores the input. The first two take as many steps as the best case, with an optimizer, a learning rate "
+    "and a weight decay that were chosen on validation samples."
 )
 _REVISION: Final = 3  # Raise it when references are trained differently, so that stored ones are not used.
 _CORRECTED_UP_TO: Final = 7  # No stored references are older than this correction. Later ones change the key.

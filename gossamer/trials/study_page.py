@@ -5,15 +5,17 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from html import escape
+from itertools import chain
 from typing import Final
 
 from gossamer.report import SCRIPT, asset, document, heading, notice, warning_card
-from gossamer.results.references import as_shown
-from gossamer.spec.metric import ACCURACY
+from gossamer.results.references import labelled
+from gossamer.trials.columns import EXPERIMENT_COLUMNS
 from gossamer.trials.description import Description
+from gossamer.trials.extra import built_in_headings
 from gossamer.trials.file import Trial
 from gossamer.trials.page_charts import CaseCharts
-from gossamer.trials.page_tables import extra_table, ranking_tables, references_table
+from gossamer.trials.page_tables import extra_table, html_legend, ranking_headings, ranking_tables, references_table
 from gossamer.trials.page_trials import TrialList
 from gossamer.trials.privacy import has_privacy
 from gossamer.trials.references import reference_intervals, reference_means
@@ -25,7 +27,7 @@ _UNFOLDED: Final = 8  # warnings, or errors
 _LISTED: Final = 500
 _NAMED: Final = 4  # trials that have the same error
 _NO_CHARTS: Final = (
-    '<p class="card note">To keep the page small, the following situations have only tables. '
+    '<p class="card note">To keep the page small, the following grid points have only tables. '
     "The curves of each trial are at the end of the page, and in curves.csv.</p>"
 )
 
@@ -58,6 +60,7 @@ class StudyPage:
             _folded(list(_failures(description.failures)), "errors"),
             _folded(warnings, "warnings"),
             *self._situations(description),
+            _legend(description),
             self._trials.section(description),
             _footer(description),
         ]
@@ -78,8 +81,10 @@ class StudyPage:
             drawn: list[str] = []
             if has_room:
                 drawn = self._charts.chosen(cases, ranks)
-                yield self._charts.draw(cases, drawn, as_shown(reference_means(references, where), is_private))
-            baselines = as_shown(reference_intervals(references, where), is_private)
+                yield self._charts.draw(
+                    cases, drawn, labelled(reference_means(references, where), study.metric, is_private)
+                )
+            baselines = labelled(reference_intervals(references, where), study.metric, is_private)
             yield references_table(baselines, study.metric, with_note=has_room)
             yield ranking_tables(study, cases, ranks, drawn, is_private)
             yield from (f'<p class="card note">{escape(line)}.</p>' for line in setting_lines(cases))
@@ -136,13 +141,19 @@ def _folded(cards: Sequence[str], noun: str) -> str:
     return f'{shown}<details class="rest" id="more-{noun}">{inside}</details>'
 
 
+def _legend(description: Description) -> str:
+    """Define the columns of the tables, once there are any."""
+    found = description.found
+    if not found:
+        return ""
+    names = chain(*ranking_headings(description.study, has_privacy(found)), built_in_headings(found))
+    return html_legend(names, EXPERIMENT_COLUMNS)
+
+
 def _footer(description: Description) -> str:
-    metric = description.study.metric
-    statistics = ""
-    if has_several_seeds(description.found):
-        statistics = (
-            "Intervals are 95 % confidence intervals of the mean over seeds (Student&#8217;s t). Each p-value is "
-            "from a paired t-test against the best case, with Holm&#8217;s correction. "
-        )
-    scores = "accuracies" if metric == ACCURACY else metric.label
-    return f"<footer>{statistics}Fairness is Jain&#8217;s index of the nodes&#8217; {scores}.</footer>"
+    if not has_several_seeds(description.found):
+        return ""
+    return (
+        "<footer>Intervals are 95 % confidence intervals of the mean over seeds (Student&#8217;s t). Each p-value is "
+        "from a paired t-test against the best case, with Holm&#8217;s correction.</footer>"
+    )

@@ -9,9 +9,10 @@ from html import escape
 
 from gossamer.report import asset, score_writer, ticks
 from gossamer.results.guarantee import GUARANTEE_HEADING, guarantee_cell
-from gossamer.results.references import REFERENCES, as_shown, reference_label
+from gossamer.results.references import REFERENCES, labelled, reference_label
 from gossamer.spec.metric import ACCURACY, Metric
-from gossamer.trials.extra import extra_cell, extra_heading
+from gossamer.trials.columns import EXPERIMENT_COLUMNS, markdown_legend
+from gossamer.trials.extra import built_in_headings, extra_cell, extra_heading
 from gossamer.trials.file import Study, Trial
 from gossamer.trials.privacy import has_privacy, weakest_guarantee
 from gossamer.trials.references import REFERENCES_NOTE, References, reference_intervals, reference_means
@@ -62,6 +63,7 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         names += [f"rounds to {score_writer(study.metric)(study.target)}", "kB per node until then", "met by"]
     until = "" if study.target is None else " until then"
     names += [f"modelled seconds{until}", f"modelled J per node{until}"]
+    shown = [*names, *built_in_headings(found)]
     extra = extra_names(found)
     names += map(extra_heading, extra)
     across = len({trial.place for trial, _ in found}) > 1
@@ -69,6 +71,7 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         cases = with_common_seeds(all_seeds)
         first = next(iter(cases))
         own_names = [*names, f"same bits as {in_markdown(first)}"] if across else names
+        shown += own_names[len(names) :]
         lines += ["", f"## {in_markdown(where)}" if where else "## All", ""]
         lines += [f"| {' | '.join(own_names)} |", f"|{'---|' * len(own_names)}"]
         for rank in ranking(cases):
@@ -87,6 +90,7 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
     for text in origin_notes(found):
         lines += ["", in_markdown(text)]
     lines += _reference_table(list(grouped(found)), references, study.metric, is_private)
+    lines += markdown_legend(shown, EXPERIMENT_COLUMNS)
     return "\n".join(lines) + "\n"
 
 
@@ -99,7 +103,7 @@ def _reference_table(situations: Sequence[str], references: References, metric: 
             rows.append(f"| {' | '.join([in_markdown(where) or 'all', *cells])} |")
     if not rows:
         return []
-    names = [metric.heading, *map(reference_label, as_shown(REFERENCES, is_private))]
+    names = [metric.heading, *(reference_label(key, metric, is_private) for key in REFERENCES)]
     return ["", "## Baselines", "", REFERENCES_NOTE, "", f"| {' | '.join(names)} |", f"|{'---|' * len(names)}", *rows]
 
 
@@ -133,7 +137,7 @@ def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], target: float | Non
 def figure(study: Study, found: Found, references: References = ()) -> str:
     """Return the final scores with their intervals as SVG, a panel for each situation."""
     groups = grouped(found)
-    levels = {where: as_shown(reference_means(references, where), has_privacy(found)) for where in groups}
+    levels = {where: labelled(reference_means(references, where), study.metric, has_privacy(found)) for where in groups}
     rows = max(len(cases) + len(levels[where]) for where, cases in groups.items())
     width, height = _LABELS + _PLOT + _PANEL_GAP, _HEAD + rows * _ROW + _FOOT
     panels = []
@@ -185,7 +189,7 @@ def _panel(title: str, cases: list[Rank], metric: Metric, references: Mapping[st
         yield f'<circle class="d" cx="{place(case.value.mean)}" cy="{y}" r="3.5"/></g>'
     for row, (name, level) in enumerate(levels.items(), len(cases)):
         y = _HEAD + row * _ROW + _ROW // 2
-        yield f'<g class="f"><text class="n" x="{_LABELS - 8}" y="{y + 4}">({reference_label(name)})</text>'
+        yield f'<g class="f"><text class="n" x="{_LABELS - 8}" y="{y + 4}">({name})</text>'
         if level < marks[0]:
             yield beyond_the_axis(level, y)
             continue

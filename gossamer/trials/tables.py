@@ -49,9 +49,9 @@ class Head(Section):
     """The test samples that score the nodes. The default is `local_test` if every run has that metric. For a fleet,
     it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
     references: bool = True
-    """Compare the cases with training on the union of the nodes' samples, and with nodes that share nothing. This
-    takes up to two further runs per situation and seed, and eight short ones that choose their settings. A study of a
-    fleet has no references."""
+    """Add two baselines: centralized training on all nodes' samples, and nodes that share nothing. This
+    takes up to two further runs per grid point and seed, and eight short ones that choose their settings. A study of a
+    fleet has no baselines."""
 
 
 class Case(Section):
@@ -62,22 +62,22 @@ class Case(Section):
     experiment: str | None = None
     """An experiment file to use instead of `study.experiment`."""
     place: Literal["sim", "host", "emu"] = "sim"
-    """Where the nodes run, as with `gossamer run --on`."""
+    """The backend that runs the nodes, as with `gossamer run --on`."""
     set: dict[str, Any] = {}
     """Experiment options to override in this case. With `policy.name`, the case gets that policy's defaults instead of
     the experiment file's values, except for the options of the transport, such as `bits`."""
     grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
     """Experiment options with a list of candidates each. All combinations are run with `data.score_on = "validation"`,
-    and only the best one in each situation is tested and reported."""
+    and only the best one at each grid point is tested and reported."""
 
 
 class Situation(Section):
-    """A named condition under which all cases are compared."""
+    """A named grid point: a condition under which all cases are compared."""
 
     name: Name
-    """Name of the situation in tables and charts."""
+    """Name of the grid point in tables and charts."""
     set: dict[str, Any] = {}
-    """Experiment options to override in this situation."""
+    """Experiment options to override at this grid point."""
 
 
 class Variant(Section):
@@ -95,14 +95,14 @@ class Variant(Section):
 
 
 class StudyFile(Section):
-    """A study runs every case in every situation, with every combination of the grid and with every seed."""
+    """A study runs every case at every grid point, with every seed."""
 
     study: Head
     case: tuple[Case, ...] = ()
     """The configurations to compare. Without cases, the combinations of the grid are compared."""
     situation: tuple[Situation, ...] = ()
-    """The conditions to compare the cases in, such as attacks. They are the columns of `ranking.tex`. With a grid, each
-    is run with all of its combinations."""
+    """Named grid points to compare the cases at, such as attacks. They are the columns of `ranking.tex`. With a grid,
+    each is run with all of its combinations."""
     grid: dict[str, Annotated[tuple[Any, ...], Field(min_length=1)]] = {}
     """Experiment options with a list of values each, such as `"link.loss" = [0.0, 0.2]`. All combinations are run."""
     variant: tuple[Variant, ...] = ()
@@ -210,7 +210,7 @@ def _overridden(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
         for key in situation.set:
             if key in file.grid:
                 yield ("situation", number, "set", key), "is also set by the grid, which would override it"
-            sources.setdefault(key, f"the situation '{situation.name}'")
+            sources.setdefault(key, f"[[situation]] '{situation.name}'")
     for number, case in enumerate(file.case):
         for table, options in ("set", case.set), ("grid", case.grid):
             for key in filter(sources.__contains__, options):

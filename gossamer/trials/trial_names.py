@@ -40,7 +40,7 @@ def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | 
     elif situation is not None and hasattr(situation, "items"):  # A row of pandas is no Mapping.
         values = dict(situation.items())
         situation = next((trial.where for trial in trials if trial.situation == values), str(values))
-    for what, attribute, wanted in ("case", "case", case), ("situation", "where", situation), ("seed", "seed", seed):
+    for what, attribute, wanted in ("case", "case", case), ("grid point", "where", situation), ("seed", "seed", seed):
         choices = list(dict.fromkeys(getattr(trial, attribute) for trial in trials))
         if wanted not in choices:
             fix = f"choose one of {', '.join(map(repr, choices[:_LISTED]))}{', ...' if choices[_LISTED:] else ''}"

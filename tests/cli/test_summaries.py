@@ -153,7 +153,7 @@ def test_a_run_names_the_shares_of_the_energy_and_compare_repeats_no_note(tmp_pa
     for out in "a", "b":
         lines = printed("run", IN_TURN, *options, "--out", out)
     assert mentions(lines, "per node", "(energy: listening") and "run folder: b" in lines
-    assert mentions(lines, "constant answer", "always the most common class")
+    assert mentions(lines, "for comparison: majority class 0.")
     assert mentions(capsys.readouterr().err, "note", "writing checkpoints")
     assert not mentions([*printed("compare", "a", "b"), capsys.readouterr().err], "note:")
     assert "emulated" not in " ".join(lines) + page_text("a")
@@ -217,7 +217,7 @@ def test_a_table_of_numbers_ends_with_its_errors(tmp_path, monkeypatch):
     write("d.csv", ",".join([*data.feature_names, "progress"]), data.data, data.target)
     lines, commands = summary(printed("new", "p", "--from", "arduino", "d.csv", "--label", "progress"))
     tried, _ = summary(printed(*commands[0]))
-    assert mentions(lines[-1], "answering the mean") and mentions(lines[-2], "forest", "trained on 354 rows")
+    assert mentions(lines[-1], "predicting the mean") and mentions(lines[-2], "forest", "trained on 354 rows")
     assert lines[-2] in tried and mentions(tried[-1], "result: RMSE", "progress")
     assert mentions(tried, "only the starting weights") and not mentions(tried, "untaught-1")  # All boards are alike.
     assert mentions(printed(*commands[0], "--verbose"), "untaught-1")

@@ -150,8 +150,8 @@ def test_a_trial_names_the_boards_that_gain_nothing_over_the_constant_answer():
     constant = Counter({(0, 0): 8, (1, 0): 2})
     scores += [score(80, 20, 29), Score(told=1, windows=10, right=8, confusion=Confusion(windows=constant))]
     warning, note, *_ = score_notes(load_fleet("fleet.toml"), scores)
-    assert mentions(warning, "warning: boards 6, 7 got 33.6%", "most common class", "80.0%")
-    assert mentions(note, "note: boards 1, 2 got 58.0%", "most common class", "80.0%", "73.8%")  # Of 91.25 and 56.25.
+    assert mentions(warning, "warning: boards 6, 7 got 33.6%", "majority class", "80.0%")
+    assert mentions(note, "note: boards 1, 2 got 58.0%", "majority class", "80.0%", "73.8%")  # Of 91.25 and 56.25.
 
 
 @pytest.mark.long
@@ -159,7 +159,7 @@ def test_a_new_project_that_learns_nothing_names_the_columns_that_it_lost(capsys
     write("table.csv", "switch,a,label", ROW // 30, ROW % 3, CLASSES)
     assert main(["new", "mine", "--from", "arduino", "table.csv"]) == 0
     (warning,) = (line for line in capsys.readouterr().out.splitlines() if "no better than" in line)
-    assert mentions(warning, "warning", "most common class", "25.0%", "switch", "--column")
+    assert mentions(warning, "warning", "majority class", "25.0%", "switch", "--column")
     assert "--as number" not in warning
 
 

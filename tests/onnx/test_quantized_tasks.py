@@ -257,7 +257,7 @@ def test_the_report_says_when_samples_are_too_few(count, tmp_path: Path, capsys)
     command = ["codegen", str(tmp_path / "net.onnx"), "--quantize", str(tmp_path / "data.npz"), "-o", str(tmp_path)]
     assert main(command) == 0
     printed = capsys.readouterr()
-    assert ("too few samples to judge" in printed.out) == (count == 40) and not warnings_in(printed.err)
+    assert ("too few samples to evaluate" in printed.out) == (count == 40) and not warnings_in(printed.err)
     assert main([*command, "--json"]) == 0
     (task,) = json.loads(capsys.readouterr().out)["quantization"]["tasks"]
     assert task["kind"] == "classes" and task["changed_decisions"] < 0.2

@@ -139,7 +139,10 @@ def test_an_image_lists_its_liars_in_order(tmp_path):
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("return 1 / (view.round - 1) + view.message", ("mine.py:2", "round 1", "liar 0", "ZeroDivisionError")),
+        (
+            "return 1 / (view.round - 1) + view.message",
+            ("mine.py:2", "round 1", "attack of node 0", "ZeroDivisionError"),
+        ),
         ("return view.message[1:]", ("mine.py:1", "[61]", "[62]")),
         ("return 'zeros'", ("mine.py:1", "str")),
         ("view.field = [1, 2]; return view.message", ("field", "[2]")),
@@ -235,7 +238,7 @@ def test_the_figures_count_only_honest_nodes(capsys):
     assert np.nanmean(done.final_accuracy) == honest and done.at(done.cost.seconds).score == pytest.approx(honest)
     shown = f"{honest:.4f}"
     assert shown in said.err.split("4 of 4 rounds")[1].splitlines()[0] and f"accuracy {shown}" in said.out
-    assert "the liars are 0, 3" in said.out and "--on host" not in said.out
+    assert "the Byzantine nodes are 0, 3" in said.out and "--on host" not in said.out
     assert f"macro_f1 {done.extra['macro_f1'][-1, HONEST].mean():.4g}" in said.out
     assert f"{100 * honest:.1f} %" in Path("run/report.html").read_text("utf-8")
     assert main(["run", file, "--out", "json", "--json", "--min-accuracy", str(honest - 1e-6), *more]) == 0

@@ -79,7 +79,7 @@ def test_a_study_shows_the_references_of_its_best_case_beside_its_results(capfd:
     assert [Path("out", name).read_bytes() for name in ("table.csv", "curves.csv")] == tables
     assert [place.name for place in done.ranking[""]] == ["usual", "slow"]
     for name in ("summary.md", "summary.svg", "report.html"):
-        assert mentions(Path("out", name).read_text("utf-8"), "pooled samples", "nodes alone", "constant answer")
+        assert mentions(Path("out", name).read_text("utf-8"), "pooled samples", "nodes alone", "majority class")
     assert (
         Path("out/references.csv")
         .read_text("utf-8")

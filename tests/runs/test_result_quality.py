@@ -68,18 +68,18 @@ def test_a_run_that_learns_nothing_says_so_everywhere(tmp_path: Path, capfd: pyt
     assert main(["run", str(tmp_path / "flat.toml"), "--engine", "numpy", "--out", str(tmp_path / "a"), "--json"]) == 0
     out, err = capfd.readouterr()
     found = json.loads(out)
-    assert found["references"] == {"constant": 0.75} and "constant answer 0.7500" in err
-    assert mentions(found["warnings"][-1], "constant answer", "0.7500", "lower train.lr")
+    assert found["references"] == {"constant": 0.75} and "majority class 0.7500" in err
+    assert mentions(found["warnings"][-1], "majority class", "0.7500", "lower train.lr")
     assert gs.load(tmp_path / "a").warnings == found["warnings"]
     page = (tmp_path / "a/report.html").read_text("utf-8")
-    assert "<span>constant answer</span><strong>75" in page and found["warnings"][-1] in page
+    assert "<span>majority class</span><strong>75" in page and found["warnings"][-1] in page
 
 
 @pytest.mark.parametrize(
     ("means", "constant", "samples", "options", "words"),
     [
         ([0.3, 0.9, 0.88], 0.1, 400, {}, ()),
-        ([0.1, 0.1, 0.105], 0.1, 400, {"train.lr": 1e-4}, ("constant answer", "raise train.lr")),
+        ([0.1, 0.1, 0.105], 0.1, 400, {"train.lr": 1e-4}, ("majority class", "raise train.lr")),
         ([0.3, 0.9, 0.4], 0.1, 400, {}, ("collapsed", "0.9000", "round 1", "0.4000", "train.lr")),
         ([0.3, 0.9, 0.1], 0.1, 400, {"faults.liars": 1}, ("collapsed", "policy.robust")),
         ([0.6, 0.85, 0.65], 0.5, 20, {}, ()),  # A fall by four samples is noise.
@@ -89,7 +89,7 @@ def test_a_run_that_learns_nothing_says_so_everywhere(tmp_path: Path, capfd: pyt
         ([0.1, 0.1, 0.1], 0.1, 400, {"train.local_steps": 5}, ()),
         ([0.1, 0.1, 0.1], 0.1, 400, {"policy.name": "local", "data.partition": "dirichlet"}, ()),
         ([9.0, 4.0, 4.2], 10.0, 400, {"train.task": "regression"}, ()),
-        ([12.0, 11.0, 10.0], 10.0, 400, {"train.task": "regression"}, ("RMSE", "constant answer")),
+        ([12.0, 11.0, 10.0], 10.0, 400, {"train.task": "regression"}, ("RMSE", "predicting the mean")),
         ([9.0, 4.0, 8.0], 10.0, 400, {"train.task": "regression"}, ("RMSE", "collapsed", "4.000")),
     ],
 )

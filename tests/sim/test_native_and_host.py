@@ -280,5 +280,5 @@ def test_an_interrupt_frees_nodes_only_when_their_threads_have_left(
 
 
 def test_an_unknown_place_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(GossamerError, match="no place 'moon'"):
+    with pytest.raises(GossamerError, match="no backend 'moon'"):
         twin_sim.open_place(small_job(tmp_path), "moon", "native", tmp_path)

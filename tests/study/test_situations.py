@@ -133,8 +133,8 @@ def test_naming_the_situations_of_a_study_keeps_its_trials(monkeypatch):
         ('[[situation]]\nname = "b"\nset = { loss = 0.1 }', ("situation.1.set.loss", "not an option")),
         ('[[situation]]\nname = "b"\nset = { "link.loss" = 2 }', ("b, seed 1", "link.loss")),
         ('[grid]\n"link.loss" = [0.2]', ("situation.0.set.link.loss", "the grid")),
-        ('[[case]]\nname = "c"\nset = { "link.loss" = 0.2 }', ("case.0.set.link.loss", "situation 'a'")),
-        ('[[case]]\nname = "c"\ngrid = { "link.loss" = [0.2] }', ("case.0.grid.link.loss", "situation 'a'")),
+        ('[[case]]\nname = "c"\nset = { "link.loss" = 0.2 }', ("case.0.set.link.loss", "[[situation]] 'a'")),
+        ('[[case]]\nname = "c"\ngrid = { "link.loss" = [0.2] }', ("case.0.grid.link.loss", "[[situation]] 'a'")),
         ('[[case]]\nname = "c"\nset = { "train.lr" = 1 }\ngrid = { "train.lr" = [2] }', ("case.0.grid", "the case")),
     ],
 )

@@ -138,7 +138,7 @@ def test_mistakes_of_a_test_are_refused(start, project):
     fleet = start(boards=1)
     board = fleet.boards[0]
     mistakes = {
-        "choose one of: 'quiet', 'shaken'": lambda: board.expect_class("shake", within_s=1),
+        "Choose one of: 'quiet', 'shaken'": lambda: board.expect_class("shake", within_s=1),
         "never 'shaken'": lambda: board.truth("shaken"),
         "nothing.csv: does not exist": lambda: board.play("nothing.csv"),
         "within_s: is inf": lambda: board.expect_log("a", within_s=float("inf")),

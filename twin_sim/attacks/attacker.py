@@ -69,7 +69,9 @@ class Attacker:
     def _failure(self, view: AttackView, what: str, error: BaseException | None = None) -> RunError:
         file, line = definition(self._function)
         where = (error and line_in(file, error)) or f"{file}:{line}"
-        return RunError(f"in round {view.round}, liar {view.liar}'s attack on {view.victim} {what}", where, _FIX)
+        return RunError(
+            f"in round {view.round}, the attack of node {view.liar} on node {view.victim} {what}", where, _FIX
+        )
 
     def _checked(self, result: Any, given_field: Any, true: Content) -> Content:
         """Return a copy of a result in the types of the true message. Raises ValueError."""

@@ -221,7 +221,7 @@ class _Output:
         if deviation and error > _UNRELATED * deviation:
             what = f"the float32 model misses y by {error:.4g} on average, though y varies only by {deviation:.4g}"
             fix = "give y in the unit of the output, and x as in training"
-            return Tasks((), (f"{self.samples.file}: {what}, so y cannot judge it; {fix}",))
+            return Tasks((), (f"{self.samples.file}: {what}, so it cannot be evaluated with y; {fix}",))
         return Tasks((Values(self.number, labels.reshape(len(labels), -1, channels)),))
 
     def _reconstruction(self) -> Values | None:

@@ -104,7 +104,7 @@ def monitor(
 ) -> None:
     """Print the boards' logs, and teach a fleet's boards from the keyboard.
 
-    With a fleet, guesses are shown by name, and typing the name of a class teaches it.
+    With a fleet, predictions are shown by name, and typing the name of a class teaches it.
     """
     from gossamer.cli.board_save import save_readings
     from gossamer.cli.hil import monitor as show

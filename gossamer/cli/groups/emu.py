@@ -48,7 +48,7 @@ def emu_node(
         ),
     ] = None,
     group_size: Annotated[
-        int, typer.Option(metavar="K", min=1, help="Let --node count groups of K nodes: group 1 begins at node K.")
+        int, typer.Option(metavar="K", min=1, help="Make --node select groups of K nodes. Group 1 begins at node K.")
     ] = 1,
 ) -> None:
     """Run emulated nodes that connect to a gateway.
@@ -163,7 +163,7 @@ def emu_manifest(
 ) -> None:
     """Write the files that run an experiment on a cluster.
 
-    They define the broker, the gateway, the nodes and the coordinator, whose command gets the thresholds.
+    They define the broker, the gateway, the nodes and the coordinator. Thresholds are passed on to the coordinator.
     """
     from gossamer.cli._run import check_thresholds, run_thresholds, stop_score
     from gossamer.cli.emu_commands import write_manifest

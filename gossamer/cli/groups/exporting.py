@@ -25,7 +25,7 @@ Node = Annotated[
     typer.Option(
         metavar="N|mean",
         help="Runs only: the node whose weights are exported, and whose data calibrates them, or the mean of all nodes."
-        " The mean and the default leave out liars [default: the first].",
+        " The mean and the default leave out Byzantine nodes [default: the first].",
         show_default=False,
     ),
 ]

@@ -38,7 +38,9 @@ Broker = Annotated[
 Name = Annotated[
     str | None,
     typer.Option(
-        help="The value of `run` in the boards' NVS [default: as flashed, or the fleet's name].", show_default=False
+        help="The name that the boards use at the broker, stored as `run` in their NVS"
+        " [default: as flashed, or the fleet's name].",
+        show_default=False,
     ),
 ]
 Seconds = Annotated[
@@ -110,8 +112,8 @@ def try_fleet(
     on: Annotated[
         Machine,
         typer.Option(
-            help="With emu, also run the fleet on emulated processors, to measure memory and instructions. With chip,"
-            " build the project with ESP-IDF and boot it in Espressif's QEMU."
+            help="The backend. With emu, also run the fleet on emulated processors, to measure memory and"
+            " instructions. With chip, build the project with ESP-IDF and boot it in Espressif's QEMU."
         ),
     ] = Machine.HERE,
     sure: Annotated[
@@ -243,7 +245,8 @@ def import_traces(
         int | None,
         typer.Option(
             min=0,
-            help="Labels per class for each of the other boards; 0 tests typed commands alone [default: 3].",
+            help="Labelled examples per class for each taught board. With 0, only the commands that the fleet file"
+            " gives as text are tested [default: 3].",
             show_default=False,
         ),
     ] = None,
@@ -385,7 +388,10 @@ def update_fleet(
     ] = None,
     name: Name = None,
     first: Annotated[
-        int, typer.Option(min=0, help="How many boards try the release before the others: those with most samples.")
+        int,
+        typer.Option(
+            min=0, help="Number of boards that try the release first. Those with the most samples are chosen."
+        ),
     ] = 1,
     node: Annotated[
         list[int] | None, typer.Option(min=0, help="Number of a board that tries it first. Can be repeated.")
@@ -393,7 +399,7 @@ def update_fleet(
     tolerance: Annotated[
         int | None,
         typer.Option(
-            min=0, max=100, help="Points of accuracy that such a board may lose without rolling back [default: 5]."
+            min=0, max=100, help="Roll back if a board that tries it loses more points of accuracy [default: 5]."
         ),
     ] = None,
     anew: Annotated[bool, typer.Option("--anew", help="Send it even if boards lose weights or samples.")] = False,
@@ -566,7 +572,10 @@ def announce_fleet(
     name: Name = None,
     prefix: Annotated[str, typer.Option(help="Home Assistant's discovery prefix.")] = "homeassistant",
     about_ms: Annotated[
-        int, typer.Option(min=1, max=86_400_000, help="How many milliseconds before a button press get the label.")
+        int,
+        typer.Option(
+            min=1, max=86_400_000, help="A button labels the readings of this many milliseconds before its press."
+        ),
     ] = 10_000,
     remove: Annotated[bool, typer.Option("--remove", help="Remove the boards from Home Assistant.")] = False,
 ) -> None:

@@ -102,11 +102,11 @@ def speech(
         str, typer.Option(metavar="WORD,...", help="Keep these words out of training, to test with them later.")
     ] = "",
     commands: Annotated[
-        Path | None, typer.Option(metavar="DIR", help="Recordings WORD/SPEAKER_N.wav on which the limit is set.")
+        Path | None, typer.Option(metavar="DIR", help="Recordings WORD/SPEAKER_N.wav to set the detection threshold.")
     ] = None,
     talk: Annotated[
         list[Path] | None,
-        typer.Option(metavar="DIR", help="Talk and music on which the limit is set. Can be repeated."),
+        typer.Option(metavar="DIR", help="Talk and music to set the threshold against false alarms. Can be repeated."),
     ] = None,
     steps: Annotated[int, typer.Option(min=1, help="Training steps; a core does about 4 per second.")] = 10_000,
     seed: Annotated[int, typer.Option(min=0, help="On one machine, the same seed gives the same model.")] = 1,
@@ -160,9 +160,11 @@ def fit(
     ] = None,
     seed: Annotated[int, typer.Option(help="The same seed gives the same files.")] = 1,
     effort: Annotated[float, typer.Option(help="Amount of work; 1 is at most about a minute on two cores.")] = 1.0,
-    boards: Annotated[int, typer.Option(help="Also train this many variants, whose votes add up.")] = 1,
+    boards: Annotated[
+        int, typer.Option(help="Also train an ensemble of this many models, one per board, which vote.")
+    ] = 1,
     together: Annotated[
-        bool, typer.Option("--together", help="With --boards: train shards of one model, whose logits add up.")
+        bool, typer.Option("--together", help="With --boards: train the models jointly, and add their logits.")
     ] = False,
     jobs: Jobs = None,
     engine: WorkersEngine = Workers.LOCAL,

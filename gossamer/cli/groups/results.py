@@ -60,7 +60,8 @@ def compare(
 ) -> None:
     """Check whether runs are identical, bit for bit.
 
-    A translated class is held against its Python draft within a tolerance. The exit code is 1 if the runs differ.
+    If one run had an algorithm in plain Python and the other its translation to C, they only need to agree within a
+    tolerance. The exit code is 1 if the runs differ.
     """
     from gossamer.cli._compare import compare_runs
     from gossamer.cli.judge import aside, describe_comparisons, print_object
@@ -103,7 +104,7 @@ def report(
 ) -> None:
     """Write a self-contained HTML report on one or more runs.
 
-    Given the folder of a study, it lists the trials, which all commands take in place of a run.
+    Given the folder of a study, it lists the study's trials. Any command that takes a run also takes a trial.
     """
     from gossamer.cli._compare import report_runs
 

@@ -52,10 +52,10 @@ def new(
         typer.Option(
             "--from",
             metavar="digits|csv|rules|sensor|words|camera|machine|meter|arduino",
-            help="The template. Experiments: a built-in data set (digits), your own table (csv) or your own algorithm"
-            " (rules). Fleets: boards that learn knocks (sensor), spoken words (words), pictures (camera), a"
-            " machine's vibration (machine), from a power meter when an appliance has finished (meter), or your own"
-            " tables, recordings or run in an Arduino sketch (arduino).",
+            help="The template. For experiments: a built-in data set (digits), your own table (csv) or your own"
+            " algorithm (rules). For fleets of boards that recognize knocks (sensor), spoken words (words),"
+            " pictures (camera), a machine's vibration (machine) or the end of an appliance's run (meter). Or an"
+            " Arduino sketch made from your tables, recordings or run (arduino).",
         ),
     ] = "digits",
     board: Annotated[
@@ -71,9 +71,9 @@ def new(
         list[Path] | None,
         typer.Argument(
             metavar="FILE|RUN",
-            help="For arduino: your tables or recordings (CSV, or Edge Impulse's exports), or their folder. A file"
-            " with `test` in its name is only tested on. Or the folder of a run, whose model and method the boards"
-            " take over. [default: a small example]",
+            help="For arduino: your tables or recordings (CSV, or Edge Impulse's exports), or their folder. Files"
+            " with `test` in their name are the test set. You can also give a run folder, whose model and method"
+            " the boards then use. [default: a small example]",
             callback=opened,
             show_default=False,
         ),
@@ -82,9 +82,9 @@ def new(
         str | None,
         typer.Option(
             metavar="COLUMN",
-            help="The tables' column of classes or of a quantity, by name or number, or the part of each path that"
-            " names its class: `filename`, `foldername`, or a suggested value such as `filename:2`."
-            " A list such as `a,b,c` names one column per class. [default: the column `label`, or a class per file;"
+            help="Where the labels are. Give a column, by name or number, or a list such as `a,b,c` with one column"
+            " per class. If the files' paths name the classes, give `filename`, `foldername`, or a value that the"
+            " command suggests, such as `filename:2`. [default: the column `label`, or a class per file;"
             " otherwise asked on a terminal]",
             show_default=False,
         ),
@@ -98,15 +98,15 @@ def new(
         ),
     ] = None,
     blank: Annotated[
-        bool, typer.Option("--blank", help="For arduino: boards start untaught, instead of knowing the tables.")
+        bool, typer.Option("--blank", help="For arduino: start from random weights, not from a trained model.")
     ] = False,
     taken_as: Annotated[
         Literal["rows", "classes", "number", "events", "states"] | None,
         typer.Option(
             "--as",
-            help="What the files hold: a sample in each row, recordings of events such as gestures, or recordings of"
-            " lasting states such as walking. `classes` and `number` are rows whose label is a class, or a quantity"
-            " that boards answer with. [default: detected]",
+            help="What the files hold: one sample per row (rows), recordings of events such as gestures (events), or"
+            " recordings of lasting states such as walking (states). Instead of `rows`, give `classes` for"
+            " classification or `number` for regression. [default: detected]",
             show_default=False,
         ),
     ] = None,
@@ -124,15 +124,16 @@ def new(
         list[str] | None,
         typer.Option(
             metavar="NAME",
-            help="For recordings: a further class that has none, and that boards learn from lessons. Can be repeated.",
+            help="For recordings: add a class that has no recordings yet. You teach it later, by labelling examples"
+            " on a board. Can be repeated.",
             show_default=False,
         ),
     ] = None,
     network: Annotated[
         Literal["narrow", "wide"] | None,
         typer.Option(
-            help="For recordings: `narrow` fits a classic ESP32 and a C3. [default: narrow for gestures if validation"
-            " finds it as good]",
+            help="For recordings: the size of the network, `narrow` or `wide`. The narrow one also fits a classic"
+            " ESP32 and an ESP32-C3. [default: narrow for gestures, if it validates as well]",
             show_default=False,
         ),
     ] = None,
@@ -140,24 +141,25 @@ def new(
         bool,
         typer.Option(
             "--with-samples",
-            help="For arduino: put up to 64 kB of the training samples into the firmware, so that lessons cost the"
-            " other classes less. Whoever has the firmware or a board can read them.",
+            help="For arduino: put up to 64 kB of the training samples into the firmware. Boards train on them"
+            " together with new examples, so they forget less of the other classes. Anyone with the firmware or a"
+            " board can read these samples.",
         ),
     ] = False,
     specimen: Annotated[
         str | None,
         typer.Option(
             metavar="COLUMN",
-            help="For tables that measure each specimen several times: the column that names it, by name or number."
-            " Boards are then tested on specimens that they were not taught.",
+            help="For tables with several rows per specimen: the column that identifies the specimen, by name or"
+            " number. The test set then has only specimens that are not in the training set.",
             show_default=False,
         ),
     ] = None,
     hold_out: Annotated[
         Literal["last", "random"] | None,
         typer.Option(
-            help="For tables: test on the last rows, as a log needs, or on rows from all over the table."
-            " By default, a clock or repeated specimens decide.",
+            help="For tables: use the last rows as the test set (last), which suits a time series, or random rows"
+            " (random). By default, this depends on whether the table has timestamps or repeated specimens.",
             show_default=False,
         ),
     ] = None,
@@ -193,7 +195,7 @@ def run(
         Path,
         typer.Argument(
             metavar="EXPERIMENT.toml|RUN",
-            help="The experiment file, or a run folder to judge.",
+            help="The experiment file, or a run folder to check against thresholds.",
             show_default=False,
             callback=opened,
         ),
@@ -201,8 +203,7 @@ def run(
     on: Annotated[
         Where,
         typer.Option(
-            help="Where the nodes run: in the simulator (sim), as native firmware processes (host), in emulators (emu)"
-            " or on boards (hil)."
+            help="The backend: the simulator (sim), native firmware processes (host), emulators (emu) or boards (hil)."
         ),
     ] = Where.SIM,
     engine: Annotated[Engine, typer.Option(help="The simulator's engine. auto selects the fastest available.")] = (
@@ -215,7 +216,7 @@ def run(
             "--out",
             "-o",
             metavar="DIR",
-            help="The run folder [default: runs/<name>-<place>].",
+            help="The run folder [default: runs/<name>-<backend>].",
             show_default=False,
         ),
     ] = None,
@@ -260,7 +261,7 @@ def run(
         bool,
         typer.Option(
             "--references",
-            help="For comparison, also simulate training on the union of the nodes' samples, and nodes that share"
+            help="Also simulate two baselines: centralized training on all nodes' samples, and nodes that share"
             " nothing.",
         ),
     ] = False,
@@ -272,7 +273,7 @@ def run(
 ) -> None:
     """Run an experiment and record the results.
 
-    Given a run folder instead, it runs nothing and judges the recorded results.
+    Given a run folder instead, it runs nothing and checks the recorded results against the thresholds.
     """
     from gossamer.cli._run import (
         RunRequest,
@@ -304,7 +305,7 @@ def run(
     for_running = (sets, out, resume, threads, track, live, stop_at_target, on != Where.SIM, engine != Engine.AUTO)
     if is_recorded and (references or any(for_running)):
         mend = f"give only thresholds, --json and --junit, or run {experiment / 'experiment.toml'}"
-        raise typer.BadParameter(f"{experiment} is a run folder, which is only judged: {mend}")
+        raise typer.BadParameter(f"{experiment} is a run folder, which is only checked: {mend}")
     with kept_on_terminal() as serve:
         with judging("run", experiment, json_, junit) as results:
             thresholds = run_thresholds(min_accuracy, target, max_bytes, max_seconds, max_joules, equal_to, max_lost)
@@ -324,7 +325,7 @@ def run(
                 return
             if experiment.is_dir():
                 mend = (
-                    "give an experiment file or a run folder; to judge a study, repeat `gossamer study` with thresholds"
+                    "give an experiment file or a run folder; to check a study, repeat `gossamer study` with thresholds"
                 )
                 raise GossamerError("holds no run", str(experiment), mend)
             check_thresholds(thresholds, experiment, sets)
@@ -501,7 +502,7 @@ def calibrate(
     cycles: Annotated[
         bool,
         typer.Option(
-            "--cycles", help="Run the tuned training code on the cycle model, and compare the clock's table with it."
+            "--cycles", help="Run the optimized training code on the cycle model, and compare the twin's times."
         ),
     ] = False,
     json_: Json = False,
@@ -509,7 +510,7 @@ def calibrate(
     """Measure boards for the twin, or predict and measure each phase of an experiment's round.
 
     With --on hil and no experiment, this measures the processor, flash, radio and heap of all connected boards, and
-    restores their flash. Name the file that it writes as time.measured.
+    restores their flash. To use the results, set time.measured to the file that it writes.
 
     With an experiment, the emulator measures instructions, and boards measure clock cycles.
     """

@@ -37,7 +37,7 @@ MaxSeconds = Annotated[
         " or without these, for the whole run."
     ),
 ]
-MaxJoules = Annotated[float | None, _limit("The same for the modelled energy of all nodes together.")]
+MaxJoules = Annotated[float | None, _limit("Like --max-seconds, for the modelled energy of all nodes together.")]
 MaxLost = Annotated[
     int | None,
     _limit('Exit with code 3 if more nodes than this are lost [default: 0, or all if you set on_loss = "continue"].'),
@@ -49,7 +49,8 @@ EqualTo = Annotated[
     Path | None,
     typer.Option(
         metavar="RUN",
-        help="Exit with code 4 unless the result is identical to this run, or within the tolerance of a draft.",
+        help="Exit with code 4 unless the result is identical to this run. If only one of them had an algorithm in"
+        " plain Python, a tolerance applies.",
         callback=opened,
         show_default=False,
     ),
@@ -60,13 +61,12 @@ StopAtTarget = Annotated[
 ]
 FleetAccuracy = Annotated[
     float | None,
-    _share("Exit with code 4 if a smaller share of all boards' events, or else windows, gets the right class."),
+    _share("Exit with code 4 if the accuracy over all boards' events (or windows, if there are none) is lower."),
 ]
-FleetError = Annotated[
-    float | None, _limit("In a fleet that answers with a number: exit with code 4 if a board's RMSE is above this.")
-]
+FleetError = Annotated[float | None, _limit("For regression: exit with code 4 if a board's RMSE is above this.")]
 MinFound = Annotated[
-    float | None, _share("Exit with code 4 if a smaller share of all boards' events, faults or runs is found.")
+    float | None,
+    _share("Exit with code 4 if the boards detect a smaller share of the events, faults or appliance runs."),
 ]
 MaxFalseAlarms = Annotated[
     float | None, _limit("Exit with code 4 if a board raises more false alarms per hour than this, on average.")
@@ -79,7 +79,7 @@ MaxGaps = Annotated[
 ]
 CheckBoards = Annotated[
     bool,
-    typer.Option("--check-boards", help="Exit with code 4 for what real boards cannot do, such as for lack of RAM."),
+    typer.Option("--check-boards", help="Exit with code 4 if real boards could not run this, as for lack of RAM."),
 ]
 Accept = Annotated[
     list[str] | None,

@@ -12,6 +12,7 @@ from gossamer.cli.reference.limits import limits_page
 from gossamer.cli.reference.options import options_page
 from gossamer.cli.reference.python_api import python_api_page
 from gossamer.cli.reference.repeats import Tables
+from gossamer.cli.reference.study_columns import study_columns_page
 from gossamer.cli.schemas import schema_files, schemas
 from gossamer.codegen._tools.generated import keep
 
@@ -24,6 +25,7 @@ def files() -> dict[Path, str]:
     tables = Tables()
     pages = {f"{kind}-options.md": options_page(kind, schema, tables) for kind, schema in schemas().items()}
     pages["commands.md"] = commands_page()
+    pages["study-columns.md"] = study_columns_page()
     pages["limits.md"] = limits_page()
     pages["python-api.md"] = python_api_page()
     pages["c-api.md"] = c_api_page((ROOT / "firmware/fleet/include/gossamer.h").read_text("utf-8"))

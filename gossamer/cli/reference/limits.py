@@ -118,7 +118,7 @@ what it can still commit.
 give the amount and a number of nodes that would fit. Emulated nodes, callbacks and what untranslated rules allocate \
 are not counted.
 - A study of experiments uses fewer jobs, even than `--jobs` asks for, if its largest runs would not fit side by side.
-- A data file is judged by its start or its header before it is parsed, and a packed one by its unpacked size.
+- A data file is checked by its start or its header before it is parsed, and a packed one by its unpacked size.
 
 [`memory_estimates.py`](../../benchmarks/memory_estimates.py) compares the estimates with measured peaks, and \
 [`refusals.py`](../../benchmarks/refusals.py) measures what refusing oversized inputs costs."""

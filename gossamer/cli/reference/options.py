@@ -19,7 +19,8 @@ _INTRODUCTIONS: Final = {
     " validates and runs it. `--set TABLE.OPTION=VALUE` overrides an option for one command.",
     "study": "A [study](../experiments/studies.md) is a TOML file with the tables below,"
     " and `gossamer study FILE` runs it. `set`"
-    ' and `[grid]` take the [options of experiments](experiment-options.md), in quotes as `"table.option"`.',
+    ' and `[grid]` take the [options of experiments](experiment-options.md), in quotes as `"table.option"`.'
+    " The [columns of its results](study-columns.md) have a page of their own.",
 }
 _HEAD: Final = ("Option", "Type", "Default", "Description")
 _LIMITS: Final = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}

@@ -63,10 +63,12 @@ def _in_gist(e: Setup, gist: GistPolicy) -> Iterator[Idle]:
         why = "with a single segment, which holds the whole model"
         yield from if_given(e, "policy", "unit score reduce score_ema probes base", why, "raise policy.segments")
     if gist.sends == 0:
-        why = "with sends = 0, since only the head is sent"
+        why = "with sends = 0, since only the most changed weights are sent"
         yield from if_given(e, "policy", "segments base spread", why, "raise policy.sends")
     if gist.head and gist.segments == 2:
-        yield from if_given(e, "policy", "base", "with one segment besides the head", "raise policy.segments")
+        yield from if_given(
+            e, "policy", "base", "with one segment besides that of policy.head", "raise policy.segments"
+        )
     if gist.unit == "layer" and is_given(e, "policy.segments") and gist.segments > (layers := len(e.network.trainable)):
         what = f"is {gist.segments}, but the model trains only {counted(layers, 'layer')}, so some segments stay empty"
         yield Idle("policy.segments", what, "lower it, or choose a smaller policy.unit")

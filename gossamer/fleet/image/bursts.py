@@ -115,5 +115,5 @@ def burst_cautions(fleet: Fleet, boards: int) -> Iterator[str]:
     if fleet.rules.policy.robust != "none":
         yield (
             "warning: policy.robust protects the rounds of a burst, but afterwards all boards take one teacher's "
-            "weights; set model.bursts = false if a board that has the key may lie"
+            "weights; set model.bursts = false if a board that has the key may attack"
         )

@@ -60,7 +60,7 @@ def error_headlines(fleet: Fleet, scores: Sequence[Score]) -> list[Headline]:
     """Return the figures at the top of the page."""
     if (boards := all_estimates(scores)) is None:
         return []
-    names = {"linear": "linear model", "forest": "random forest", "mean": "always the mean"}
+    names = {"linear": "linear model", "forest": "random forest", "mean": "predicting the mean"}
     others = [(names[name], error_text(error), "RMSE") for name, error in boards.references.items()]
     return [("boards", error_text(boards.rmse), f"RMSE of {fleet.own.target}"), *others]
 

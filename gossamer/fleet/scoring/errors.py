@@ -21,7 +21,7 @@ F64 = NDArray[np.float64]
 REFERENCES: Final = {
     "linear": "a ridge regression of scikit-learn, trained on {rows:,} rows",
     "forest": "a random forest of scikit-learn, trained on {rows:,} rows",
-    "mean": "always answering the mean",
+    "mean": "predicting the mean",
 }
 _TREES: Final = 30
 _GAIN_MIN: Final = 0.95  # Boards have learned something if their error is below this share of the mean's.

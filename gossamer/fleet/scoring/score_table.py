@@ -234,7 +234,7 @@ def _beside_constant(scores: Sequence[Score], affected: Sequence[tuple[Score, Cl
     windows = sum(score.windows for score, _ in affected)
     right = share_text(sum(score.right for score, _ in affected), windows)
     constant = share_text(sum(max(one.tested for one in own.counts) for _, own in affected), windows)
-    return f"{who} got {right} right, which is not clearly above always answering the most common class ({constant})"
+    return f"{who} got {right} right, which is not clearly above predicting the majority class ({constant})"
 
 
 def _untaught(fleet: Fleet, scores: Sequence[Score]) -> Iterator[str]:

@@ -25,6 +25,7 @@ from gossamer.runs.cores import on_cores
 from gossamer.runs.studying import StudyRequest
 from gossamer.runs.watching import Watcher
 from gossamer.trials import Cache, in_line
+from gossamer.trials.columns import WHERE_DEFINED
 from gossamer.trials.outputs import best_files, check_outputs, write_outputs
 from gossamer.util.processors import processors
 from gossamer.util.text import aligned, counted
@@ -144,7 +145,7 @@ def _conclude(ending: FleetEnding, watcher: Watcher) -> None:
         watcher.conclude("\n".join(["", *aligned(rows)]))
     for text in ending.origin_notes:
         watcher.conclude(f"\n{in_line(text)}")
-    watcher.conclude(f"\ntable: {out / 'table.csv'}\nreport: {out / 'report.html'}")
+    watcher.conclude(f"\n{WHERE_DEFINED}\ntable: {out / 'table.csv'}\nreport: {out / 'report.html'}")
     for line in write_winners(ending.winners(), out):
         watcher.conclude(line)
     for text in ending.warnings:

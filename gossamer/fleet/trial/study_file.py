@@ -118,7 +118,7 @@ def load_fleet_study(path: Path) -> FleetStudy:
 def _misplaced(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
     """Yield the keys that only a study of experiments can have, each with its fix."""
     if file.study.target is not None:
-        yield ("study", "target"), "remove it; --min-accuracy judges the final scores"
+        yield ("study", "target"), "remove it; --min-accuracy checks the final scores"
     if file.study.rank_by not in (None, *FLEET_FIGURES):
         yield ("study", "rank_by"), f"choose one of {', '.join(FLEET_FIGURES)}"
     for number, case in enumerate(file.case):

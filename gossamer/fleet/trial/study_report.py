@@ -15,7 +15,8 @@ from gossamer.experiment.origins import describe_origins
 from gossamer.fleet.as_data.best_settings import Winner
 from gossamer.fleet.trial.study_file import FleetOutcome, FleetStudy, FleetTrial
 from gossamer.report import document, heading, warning_card
-from gossamer.trials.page_tables import html_row, html_table
+from gossamer.trials.columns import FLEET_COLUMNS, markdown_legend
+from gossamer.trials.page_tables import html_legend, html_row, html_table
 from gossamer.trials.report import ONE_SEED, level_with_best, write_interval, write_p
 from gossamer.trials.results import as_csv
 from gossamer.trials.text import in_line, in_markdown
@@ -140,14 +141,23 @@ class FleetEnding:
         rounds, adapted = self._terms(where, case)
         return [str(rounds or "-"), {True: "yes", False: "no", None: "-"}[adapted]]
 
+    @cached_property
+    def _measured(self) -> list[str]:
+        return [name for name in _COLUMNS if any(getattr(outcome, name) is not None for _, outcome in self.found)]
+
+    @cached_property
+    def _has_bursts(self) -> bool:
+        return any(outcome.adapted is not None for _, outcome in self.found)
+
+    def _headings(self) -> list[str]:
+        return ["case", *(_COLUMNS[name][0] for name in self._measured), *(_TERMS if self._has_bursts else ()), "p"]
+
     def cells(self, where: str) -> list[list[str]]:
         """Return the headings, and a row for each case of a situation from best to worst."""
-        shown = [name for name in _COLUMNS if any(getattr(outcome, name) is not None for _, outcome in self.found)]
-        has_bursts = any(outcome.adapted is not None for _, outcome in self.found)
-        rows = [["case", *(_COLUMNS[name][0] for name in shown), *(_TERMS if has_bursts else ()), "p"]]
+        rows = [self._headings()]
         for place in self.ranking[where]:
-            means = (_write_mean(self.mean(where, place.name, name), name) for name in shown)
-            terms = self._terms_cells(where, place.name) if has_bursts else []
+            means = (_write_mean(self.mean(where, place.name, name), name) for name in self._measured)
+            terms = self._terms_cells(where, place.name) if self._has_bursts else []
             rows.append([in_line(place.name), *means, *terms, write_p(place.p)])
         return rows
 
@@ -215,7 +225,7 @@ class FleetEnding:
             for place, (case, *cells) in zip(ranks, rows, strict=True):
                 name = f"**{in_markdown(case)}**" if place.level else in_markdown(case)
                 lines.append(f"| {name} | {' | '.join(cells)} |")
-        return "\n".join(lines) + "\n"
+        return "\n".join(lines + markdown_legend(self._headings(), FLEET_COLUMNS)) + "\n"
 
     def page(self) -> str:
         """Return the rankings as a self-contained page."""
@@ -229,6 +239,7 @@ class FleetEnding:
             ]
             parts += [f"<h2>{escape(where)}</h2>" if where else "", html_table(self._note, names, body)]
         parts += (f'<p class="card note">{escape(text)}</p>' for text in self.origin_notes)
+        parts.append(html_legend(self._headings(), FLEET_COLUMNS))
         return document(self.study.name, "".join(parts))
 
 

@@ -70,7 +70,7 @@ def _parts_for_numbers(read: ReadClass) -> Iterator[RulesProblem]:
             # Of literals only 0 is sure to be wrong: the first part packed has the number 1, whatever its index.
             if number.value == 0 if isinstance(number, tree.Literal) else repr(number) in indices - returned:
                 what = "`send` takes the number that a pack method returned, not a part's index, and 0 sends nothing"
-                yield read.sources[method.name].problem(number.at, what, "write send(place) after packing")
+                yield read.sources[method.name].problem(number.at, what, "write send(index) after packing")
 
 
 def _success_after_validate(read: ReadClass) -> Iterator[RulesProblem]:

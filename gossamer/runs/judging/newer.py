@@ -18,7 +18,7 @@ def naming_newer_run(verdict: Verdict, folder: Path) -> Verdict:
     if newest == folder.resolve():
         return verdict
     shown = folder.with_name(newest.name) if folder.name == folder.resolve().name else newest
-    message = f"{folder} is an older run; the newest is {shown}, so judge that one for the present experiment"
+    message = f"{folder} is an older run; the newest is {shown}, so check that one for the present experiment"
     return replace(verdict, checks=(*verdict.checks, Check("newest", True, message, is_evidence=False)))
 
 

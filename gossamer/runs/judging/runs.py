@@ -46,7 +46,7 @@ def judge_run(run: Run, thresholds: Thresholds, may_lose: bool | None = None, jo
     if not run.is_finished and not all(check.passed for check in of_boards):
         return Verdict(name, tuple(of_boards))
     if not run.is_finished:
-        message = f"the run has only {run.progress()} rounds, so it is not judged"
+        message = f"the run has only {run.progress()} rounds, so its thresholds are not checked"
         return Verdict(name, (Check("finished", False, message, exit_code=UNFINISHED_EXIT),))
     checks = [
         Check("finished", True, f"the run finished after {counted(run.rounds, 'round')}", exit_code=UNFINISHED_EXIT),

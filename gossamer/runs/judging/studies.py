@@ -27,7 +27,7 @@ def check_study(study: Study, thresholds: Thresholds, cases: Collection[str]) ->
 def check_cases(study_name: str, known: Sequence[str], thresholds: Thresholds, cases: Collection[str]) -> None:
     """Refuse a selection of cases without a threshold, or with a name that is not `known`. Raises GossamerError."""
     if cases and not any(thresholds.given()):
-        raise GossamerError("selects the cases to judge, but no threshold is given", "--case", "add one")
+        raise GossamerError("selects the cases to check, but no threshold is given", "--case", "add one")
     for name in cases:
         if name not in known:
             mend = f"choose among {', '.join(map(repr, dict.fromkeys(known)))}"

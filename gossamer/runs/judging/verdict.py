@@ -66,7 +66,7 @@ class Verdict:
 
     @property
     def exit_code(self) -> int:
-        """The exit code of the command that judges this result."""
+        """The exit code of the command that checks this result."""
         codes = {check.exit_code for check in self.checks if not check.passed}
         return next((code for code in _PRECEDENCE if code in codes), 0)
 

@@ -38,7 +38,7 @@ class Evaluation:
     honest: Bool
     """Whether each node is honest, that is, not among `faults.liars`, [N]."""
     scores: NDArray[np.float64]
-    """Each node's metric on the common test samples, [N]. An absent node has its last one, and a liar NaN."""
+    """Each node's metric on the common test samples, [N]. An absent node has its last one, and a Byzantine node NaN."""
     _inference: Inference = field(repr=False)
     _states: NodeStates = field(repr=False)
 

@@ -221,7 +221,7 @@ def notice_advice(fleet: Fleet, notices: Notices) -> Iterator[str]:
     if notices.strays_ms or "repeated" in outcomes:
         yield f"a stray notice follows a very short run, or an idle state that was not taught as {finished!r}"
     if not notices.later and notices.runs:
-        yield "no whole run follows the lessons, so no notice is judged; use a longer trace, or teach an earlier run"
+        yield "no whole run follows the lessons, so no notice is scored; use a longer trace, or teach an earlier run"
 
 
 def _verdict(run: Run) -> str:
