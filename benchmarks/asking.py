@@ -6,6 +6,9 @@ RECORDINGS is the folder `recordings` of the Free Spoken Digit Dataset (3,000 fi
 Each recording becomes one window of 16 frames with 16 logarithmic bands. `fit` gets 40 % of them. The others are
 dealt to the boards, in another order for each seed. A board sees each recording once, and is scored on the second half
 of its recordings, before it gets their answers. The boards run the fleet's firmware, in virtual time.
+
+docs/fleets/fleet-tuning.md has the accuracies, for three splits with `below = 0.5` and `most_a_minute = 60`. Boards
+that learned from the answers still asked about 9 % of the windows.
 """
 
 from __future__ import annotations

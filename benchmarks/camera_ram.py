@@ -3,6 +3,8 @@
 Run: python benchmarks/camera_ram.py MODEL.tflite 64k 36k
 
 Every output is compared with tflite-micro. docs/models/camera.md has the results.
+
+They are for `fomo_mask_int8.tflite` of Seeed-Studio/sscma-example-vision-ai, with QIO flash and a 32 KiB cache.
 """
 
 from __future__ import annotations

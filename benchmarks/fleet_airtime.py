@@ -5,6 +5,9 @@ Run: python benchmarks/fleet_airtime.py [--seconds 300]
 The boards of examples/door run the firmware as in `gossamer fleet try`, with several models and frame sizes. Each frame
 that they send over ESP-NOW is priced by the radio's model, including contention and acknowledgements. It is priced
 again without the 27 bytes of its encryption, which is the frame that the board's node produced.
+
+With the default `link.mtu_bytes`, a round takes 1.02 to 1.10 times its unencrypted airtime, and 1.03 for the knock
+sensor. With 242, each frame needs a second packet, and the factor is 1.41.
 """
 
 from __future__ import annotations

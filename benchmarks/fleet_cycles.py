@@ -4,6 +4,8 @@ Run: python benchmarks/fleet_cycles.py FLEET.toml [--board N] [OPTIONS OF `fleet
 
 The fleet runs on this PC. One board's calls are recorded, and repeated on the cycle model, with code and constants in
 flash. The model has no register windows, so a call costs a little more than under ESP-IDF. It needs CMake.
+
+The components use -O3 for training and the front ends, with which ten models train in up to 3 % fewer cycles.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ Run: python benchmarks/frames.py MODEL.tflite [--camera 0..1] [--level Og]
 
 Only the model's input matters. The caches start empty, and the input lies in internal RAM. A model's whole frame is
 timed by `gossamer codegen --target esp32s3 --camera VALUES --check`. docs/models/camera.md has the results.
+
+On that page, ESPDet-Pico is exported with `--psram --ram-limit 128k`, and takes 8.8 ms more without the preload. ESP-DL
+(commit `12c0616d`) states neither its frame's size nor its RAM, and takes nearest pixels instead of means.
 """
 
 from __future__ import annotations

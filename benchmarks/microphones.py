@@ -5,10 +5,12 @@ Run: python benchmarks/microphones.py --digits DIR
 DIR is `recordings` of the Free Spoken Digit Dataset. Each of its six speakers teaches three commands of two digits,
 three times each, through a simulated microphone. Boards that start with these lessons (`fleet.lessons`) then hear the
 same speaker's other takes through their own microphone, which is flat. Nothing is typed, so they know only the lessons.
-The commands are scored by the code of `gossamer fleet try`. docs/fleets/starters.md has the conclusion.
+The commands are scored by the code of `gossamer fleet try`.
 
 The microphones are filters, gains and noise, and were not fitted to real devices. The page switches the browser's noise
 suppression and gain control off, so neither is simulated.
+
+With `english_2`, lessons from another microphone worked about as well as the board's own, unless they were clipped.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Read the names of classes from a file, or from a model's metadata."""
+"""Read the names of classes from a file, or from a model's metadata.
+
+If the lines are numbered from 0, or a table has an index column that counts from 0 or 1, the numbers decide the order.
+If the indices rise but have gaps, the order of the rows counts. Any other index column is refused.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ The file holds every table and every number of the kernels' parameters, so retra
 file. What remains in the C is the order of the calls, the memory plan and any assembly. Its hash is the file's
 fingerprint: a file is accepted exactly if the export that wrote it also wrote the code that is loading it.
 firmware/port/model/gs_weights.h describes the layout.
+
+The fingerprint of portable int8 code changes if a scale decides which kernel runs or how a state is reset. With
+`--camera`, it also depends on the scales of inputs and outputs. Loading takes about 100 bytes of static RAM per layer.
 """
 
 from __future__ import annotations

@@ -2,6 +2,13 @@
 
 Each half is lowered as an operator of its own, so it computes the same bits as the whole. Both read the same input and
 the same weights; they write separate parts of the output and of the scratch.
+
+A layer that writes the model's output is not split. No depthwise layer runs in place and each half has its own scratch,
+so the arena can grow. A task of higher priority than the caller's can delay the helper.
+
+The modelled time assumes 10 µs for each signal between the cores, and ignores their competition for RAM banks, the
+caches and the PSRAM. The helper and the preload have run in the whole-chip emulator, which has no cache and so cannot
+confirm their gain.
 """
 
 from __future__ import annotations

@@ -1,4 +1,11 @@
-"""Decide which constants go into internal RAM, and whether the others are preloaded into the cache."""
+"""Decide which constants go into internal RAM, and whether the others are preloaded into the cache.
+
+The default amount gives way to `--ram-limit`. An explicit `--fast-bytes` that leaves no room is refused, unless layers
+can run row by row or `--psram` can move tensors out. Under ESP-IDF, the copies go to the section of `DRAM_ATTR`.
+
+Preloaded constants are laid out in the order of their use, and before each layer the data cache is asked to fetch the
+next 7/8 of its size. Other tasks may write to flash meanwhile.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Read a saved Keras model, which TensorFlow converts to a float32 .tflite model."""
+"""Read a saved Keras model, which TensorFlow converts to a float32 .tflite model.
+
+Inputs and outputs keep their order and names. A file of Keras 2, such as Teachable Machine's, is loaded by `tf_keras`,
+because Keras 3 refuses some of its layers and defines `hard_sigmoid` differently. `Embedding` takes no negative
+indices; TensorFlow's own conversion of a Keras 3 model has a SELECT for them, which is refused.
+"""
 
 from __future__ import annotations
 

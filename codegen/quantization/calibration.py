@@ -6,6 +6,10 @@ A remedy is kept only if the simulated int8 model follows the float model better
 - Balanced rounding rounds the weights of each convolution window so that their errors cancel.
 - Equalization stretches a layer's narrow channels, and shrinks the weights that read them.
 - Ranges of least error clip the rare peaks of large feature maps, but never inputs or outputs.
+
+These remedies change only constants, so they cost nothing on the chip. After equalization, inner tensors differ from
+the original's by a factor per channel. Splitting each `HARD_SWISH` is a further remedy, which takes a few percent more
+time. Inputs are normalized only if the model would otherwise lose accuracy.
 """
 
 from __future__ import annotations

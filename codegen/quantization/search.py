@@ -6,6 +6,9 @@ figures it chooses a type for each segment without further simulation. It then s
 noise is at stake, and chooses again, so that few simulations are spent on the parts of a model that are harmless.
 It simulates the whole mix, and corrects its budget of noise by what the sum missed. Last, it takes what further
 accuracy costs almost nothing.
+
+The search is a heuristic that uses estimated cycles of the ESP32-S3, so a faster mix may exist. Operators that read a
+pinned, finer layer get at least int16. With `--split` and `--stream`, the limits are only checked after the search.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Find the inputs of a streaming model that take its own outputs of the invocation before, and feed them so."""
+"""Find the inputs of a streaming model that take its own outputs of the invocation before, and feed them so.
+
+Inputs and outputs of the same shape are paired by the samples' values, by names such as `h_in` and `h_out`, and then by
+order. If the samples have states that do not follow each other, each sample is evaluated alone. The SVDF and LSTM
+operators keep their state in the arena instead, and are calibrated from a reset for each sample.
+"""
 
 from __future__ import annotations
 

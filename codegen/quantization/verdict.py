@@ -1,4 +1,9 @@
-"""Compare the generated C of a quantized model with the float model on held-out samples, and say what was lost."""
+"""Compare the generated C of a quantized model with the float model on held-out samples, and say what was lost.
+
+A loss that is beyond chance on the calibration samples counts too. With several outputs, `y` is compared with the one
+that matches it best. Samples that are all equal prove nothing, so they fail. A loss is only a warning if the user has
+chosen the types, with `--precision int8` or `int16`, `--weights` below 8, or a `--pin` to an integer type.
+"""
 
 from __future__ import annotations
 

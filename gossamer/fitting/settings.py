@@ -1,4 +1,10 @@
-"""Tune a fleet's training settings on its journals (docs/fleets/fleet-tuning.md)."""
+"""Tune a fleet's training settings on its journals (docs/fleets/fleet-tuning.md).
+
+The search varies the learning rate, the weight decay, the merge momentum and the number of steps. The boards' held-out
+samples both choose the winner and measure it, so its gain can be too high. All settings, including the present ones,
+start afresh and lose nothing to the network or to power cuts. Journals from flash have no common clock, so they are
+assumed to end together.
+"""
 
 from __future__ import annotations
 

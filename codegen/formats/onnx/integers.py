@@ -3,6 +3,10 @@
 An operator becomes int8 if it has an int8 kernel, its inputs are dequantized integers, and its output is quantized
 next. One that only moves elements needs no quantized output. All others stay float32, as the file defines them.
 It becomes 16x8 instead if any of those integers is int16.
+
+Symmetric weights of up to 8 bits, per tensor or per channel, are used unchanged. A channel with a zero point is rounded
+again if it does not fit int8 without it, and weights of 16 bits are rounded to 8. An activation of 16 bits with a zero
+point gets a symmetric scale, which costs up to one bit and may no longer clamp at the end nearer to 0.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Ask boards to forget what one of them was taught (SPEC.md 15.8)."""
+"""Ask boards to forget what one of them was taught (SPEC.md 15.8).
+
+Only a board that has received a sample since the forgotten one was last erased can withdraw it, so all boards that are
+online are asked.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Take a release first to the boards that judge it, then to all others (docs/fleets/fleet-updating.md)."""
+"""Take a release first to the boards that judge it, then to all others (docs/fleets/fleet-updating.md).
+
+The losses of a release are found by comparing it with the release that each board reports. Boards that are away get it
+from the others later, so they count as running the oldest reported release or any later one. Losses from releases
+before that are only named, since the owner accepted them for the boards that answer. By cable, only the connected board
+can be asked, so all others count as away.
+"""
 
 from __future__ import annotations
 

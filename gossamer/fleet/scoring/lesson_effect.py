@@ -1,4 +1,13 @@
-"""Compare the answers of boards before and after lessons, and decide whether they got clearly worse."""
+"""Compare the answers of boards before and after lessons, and decide whether they got clearly worse.
+
+The scores before the lessons are those of a further board, which plays the same tests alone and is taught nothing. The
+warning needs a loss of two points or a rise of the false alarms, beyond chance. If the tests include an added class,
+the old classes get a row of their own.
+
+While `scored_from_s` is 0, traces without labels wait until the boards have learned. Nothing is compared if scoring
+begins before that. By default, a fleet with `means` is scored from its last label on, and another network on the second
+half of the run.
+"""
 
 from __future__ import annotations
 

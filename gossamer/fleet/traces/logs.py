@@ -1,4 +1,8 @@
-"""Read what a board printed for a serial plotter: `x:1,y:2`, `X: 1  Y: 2`, `>x:1` on lines of their own, or `1 2`."""
+"""Read what a board printed for a serial plotter: `x:1,y:2`, `X: 1  Y: 2`, `>x:1` on lines of their own, or `1 2`.
+
+Other output is skipped with a warning. Files that end in `.txt` or `.log` are read only in folders without tables, or
+when `fleet.traces.files` names them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Read what a board sensed: a time, a column per channel, pins (`gpio0`), and labels (docs/fleets/traces.md)."""
+"""Read what a board sensed: a time, a column per channel, pins (`gpio0`), and labels (docs/fleets/traces.md).
+
+Names of columns are case-insensitive. Channels with entirely different names are matched by position, with a warning.
+Lines that start with `#` are comments unless they start with a class, and an unfinished last line is skipped with a
+warning. Phyphox's absolute acceleration is ignored, and Sensor Logger's columns z, y, x are read as x, y, z.
+
+The unit of the times is inferred from the fleet's rate, unless the header or `time_unit` states it. Fractions without
+`counts_per_unit` are refused, except in a plain table. That option applies to all files, so a warning says if gravity
+differs more than fivefold between them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Tell when a trial stands for an Arduino sketch, whose application the twin does not run."""
+"""Tell when a trial stands for an Arduino sketch, whose application the twin does not run.
+
+The boards of a sketch derive their numbers from their MAC addresses, unless the fleet file names boards by number, as
+in `fleet.links`. Their log lines use those numbers, but folders, scores, `[fleet.trial]` and tests count boards from 0.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""Answer the questions of a fleet with a model file, which is compiled for this PC (docs/fleets/fleet-tuning.md)."""
+"""Answer the questions of a fleet with a model file, which is compiled for this PC (docs/fleets/fleet-tuning.md).
+
+The model takes the fleet's features, each in standard deviations from its mean, and has one output per class. The
+classes, front end and scaling of a folder of `fit` are checked or converted, but a plain file must have been trained
+with the fleet's. `fleet try` gives the model no computing time.
+
+Boards can also use the head of a cut model as their backbone, while its tail answers. `fleet.classes` must then be in
+the order of the tail's outputs. Features are rounded on the way, so in rare cases an answer differs from the whole
+model's.
+"""
 
 from __future__ import annotations
 

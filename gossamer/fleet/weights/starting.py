@@ -1,4 +1,13 @@
-"""Read the weights that `model.weights` names, and check that they fit the fleet (docs/fleets/fleet-tuning.md)."""
+"""Read the weights that `model.weights` names, and check that they fit the fleet (docs/fleets/fleet-tuning.md).
+
+A bare `.npy` file has neither classes nor scaling, and is refused. Numbered classes can be given names in their order.
+The front end must be that of the training; only `step` may differ, except for sound and with `mean_of`. Batch
+normalization and the run's scaling are converted, so that boards give the run's answers. Weights are refused if their
+scaling clips or rounds away most features of the traces.
+
+Runs, searches and journals give outlines, but a private run does not, and `fleet fetch --broker` passes on only those
+of the boards' image.
+"""
 
 from __future__ import annotations
 

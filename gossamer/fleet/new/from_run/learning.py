@@ -1,7 +1,10 @@
 """Translate how a run learned into the tables of a fleet file.
 
-With momentum, the limit of the learning rate is lower. A batch normalization is folded into its layer, and is frozen if
-that layer is.
+Unless boards start blank, frozen layers stay frozen, and the learning rate is at most 0.05, or less with momentum. A
+batch normalization is folded into its layer, and is frozen if that layer is.
+
+A policy that chooses its receivers gets `model.broadcast = false`, so that boards obey it. The run's rounds are stated
+only if its schedule needs them.
 """
 
 from __future__ import annotations

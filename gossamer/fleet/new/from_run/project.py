@@ -1,4 +1,8 @@
-"""Make the project of a run, and check that its boards can run it and give the run's answers."""
+"""Make the project of a run, and check that its boards can run it and give the run's answers.
+
+Boards that start blank get only the run's layers and classes, and the scaling of rows if it is the same for all
+features. `fleet try` teaches each of up to 64 shards to a board, as far as it fits.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,11 @@
 
 The main steps are `reading`, `planning`, `training`, `preview` and `writing`. `gossamer.cli.new_signals` drives
 those after the plan.
+
+Files without a clear clock count as recordings by their repetitions, their smoothness and the names of their axes.
+Postures stay rows if boards learn their windows badly. `--as events` also accepts very short pauses between gestures.
+Synthetic rest in all orientations is added, unless other classes are postures. Test gestures from a log are played with
+their recorded pauses. With recorded rest, more than ten false alarms an hour get a warning.
 """
 
 from gossamer.fleet.new.signals.planning import Plan, make_plan

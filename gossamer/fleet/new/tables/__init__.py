@@ -1,6 +1,15 @@
 """Turn a user's tables into the data of the starter `arduino` (docs/fleets/rows.md).
 
 `finding` lists the files, `reading` reads them, `dealing` divides the rows among the boards, and `writing` saves them.
+
+Empty files, source code, workbooks and metadata are skipped with a note. Metadata are tables without numbers, and short
+ones with other columns than the data. Sensors are not joined, so a phone's export with a file per sensor is refused if
+the names show that; `--label` overrules this guess. A column that could be either a counter or a sensor stays, with a
+note.
+
+A wide table gets a narrower network, so that it fits a board. The boards are compared with the forest by their balanced
+accuracy. On a PC without a C compiler, they start from the network that was trained on the pooled rows. `fleet try`
+recognizes the rows that the starting weights have learned by `data/learned_rows.crc`.
 """
 
 from gossamer.fleet.new.tables.dealing import BoardTables, deal, example_tables, thinned

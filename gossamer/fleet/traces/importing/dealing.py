@@ -1,4 +1,8 @@
-"""Decide which board is taught with which examples, and on which others it is judged."""
+"""Decide which board is taught with which examples, and on which others it is judged.
+
+No reading is both taught and scored. If the people are not divided among the boards, all boards are scored on the same
+remaining examples. A person who has only test files gets an untaught board.
+"""
 
 from __future__ import annotations
 

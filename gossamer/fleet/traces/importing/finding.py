@@ -1,4 +1,8 @@
-"""Find the files in folders and zip files, and read the class and the person from their paths."""
+"""Find the files in folders and zip files, and read the class and the person from their paths.
+
+A file in a phone's format, such as M4A or HEIC, is not read if a WAV, JPEG or similar file of the same name lies beside
+it.
+"""
 
 from __future__ import annotations
 
