@@ -8,7 +8,6 @@ each other still do.
 from __future__ import annotations
 
 import os
-import runpy
 import shutil
 import time
 from collections.abc import Iterable, Iterator, Mapping
@@ -22,6 +21,7 @@ from gossamer.experiment.named_files import named_files, with_files
 from gossamer.experiment.own_rules import OwnRules
 from gossamer.util.code_copy import CodeCopy, changed_error
 from gossamer.util.files import sha256_of
+from gossamer.util.user_code import run_file
 
 
 def with_copied_code(experiment: Experiment, copies: dict[Path, CodeCopy]) -> Experiment:
@@ -69,7 +69,7 @@ def _with_opened(copy: CodeCopy, file: Path) -> CodeCopy:
 
 def _try_running(file: Path) -> None:
     with suppress(Exception, SystemExit):  # Whoever needs the file's functions reports the error.
-        runpy.run_path(str(file))
+        run_file(file, file.read_bytes(), "copy")
 
 
 def _draft_copies(experiment: Experiment) -> dict[Path, CodeCopy]:

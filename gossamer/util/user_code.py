@@ -13,17 +13,14 @@ from typing import Any
 
 from gossamer.errors import RunError
 from gossamer.util.code_copy import USER_CODE_LOCK, CodeCopy
+from gossamer.util.former_modules import migrated
 
 
 def load_function(file: Path, name: str, code: Callable[[], CodeCopy], kind: str) -> Callable[..., Any]:
     """Run the `code` of a file with a callback or another `kind` of function, and return that. Raises RunError."""
-    module = ModuleType(f"gossamer_{kind}_{file.stem}")
-    module.__file__ = str(file)
-    sys.modules[module.__name__] = module  # dataclasses look for their module there
     try:
         with USER_CODE_LOCK, (copy := code()).imported():
-            source = copy.text if copy.is_draft else copy.content
-            exec(compile(source, file, "exec", dont_inherit=True), vars(module))
+            module = run_file(file, copy.text if copy.is_draft else copy.content, kind)
     except SyntaxError as error:
         raise RunError(f"SyntaxError: {error.msg}", f"{error.filename}:{error.lineno}", "correct it") from error
     except (Exception, SystemExit) as error:
@@ -33,6 +30,15 @@ def load_function(file: Path, name: str, code: Callable[[], CodeCopy], kind: str
     if not callable(function):
         raise RunError(f"there is no function {name!r}", str(file), f"define it: def {name}(view): ...")
     return function
+
+
+def run_file(file: Path, source: str | bytes, kind: str) -> ModuleType:
+    """Run the `source` of a file as a new module, which is named after its `kind`. Raises what that code does."""
+    module = ModuleType(f"gossamer_{kind}_{file.stem}")
+    module.__file__ = str(file)
+    sys.modules[module.__name__] = module  # dataclasses look for their module there
+    exec(compile(migrated(source, file), file, "exec", dont_inherit=True), vars(module))
+    return module
 
 
 def definition(function: Any) -> tuple[str, int]:

@@ -18,15 +18,19 @@ from enum import Enum
 from functools import partial
 from operator import attrgetter
 from types import FunctionType, MethodType, ModuleType
-from typing import Any, TypeAliasType
+from typing import Any, Final, TypeAliasType
 
+import gossamer.rules.methods
 from gossamer.rules.author import Rules
 from gossamer.rules.class_files import _joined, _literal, _members
 from gossamer.rules.declare import Array
 from gossamer.rules.drafts.live import note_written
 from gossamer.rules.drafts.usage import functions_of, is_authors
 from gossamer.rules.errors import RulesError, RulesProblem
+from gossamer.rules.reading.evaluate import MODULES
 from gossamer.rules.reading.values import is_constant
+
+_DOCUMENTED: Final = (gossamer, gossamer.rules, gossamer.rules.methods)
 
 
 def draft_as_file(cls: type[Rules]) -> str:
@@ -148,6 +152,7 @@ class _Writer:
             return "gossamer.rules.Array"
         module, own_name = getattr(value, "__module__", None), getattr(value, "__qualname__", "")
         if module not in (self._cls.__module__, "__main__") and _found(module, own_name) is value:
+            module = _lasting_home(value.__module__, own_name)
             if "." not in own_name and name.isidentifier():
                 self.imports[f"from {module} import {own_name}" + (f" as {name}" if name != own_name else "")] = None
                 return name
@@ -224,6 +229,18 @@ class _Pickler(pickle.Pickler):
         if isinstance(value, type | FunctionType) and (module := sys.modules.get(value.__module__)):
             self.modules += (value.__module__,) if is_authors(module) else ()
         return NotImplemented
+
+
+def _lasting_home(module: str, dotted: str) -> str:
+    """Return the documented package that offers a name, so that a stored file survives a move of its own module.
+
+    The modules of the rules language never move. They stay in the text, whose hash names a study's finished trials.
+    """
+    if module in MODULES or not module.startswith("gossamer."):
+        return module
+    name = dotted.partition(".")[0]
+    offering = (package for package in _DOCUMENTED if name in package.__all__)
+    return next((one.__name__ for one in offering if getattr(one, name) is _found(module, name)), module)
 
 
 def _found(module: str | None, dotted: str) -> Any:

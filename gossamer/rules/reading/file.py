@@ -26,6 +26,7 @@ from gossamer.rules.reading.lookup import NOTHING
 from gossamer.rules.reading.stored import BEGIN, OWN, Stored, split_off
 from gossamer.rules.reading.values import is_same
 from gossamer.rules.reading.without_running import UnrunFile, UnrunFiles
+from gossamer.util.former_modules import migrated
 from gossamer.util.memory import without_huge_pages
 
 _COPY_BYTES_MAX: Final = 64 * FILE_BYTES_MAX  # with what is stored
@@ -76,7 +77,7 @@ class RuleFile:
         source, texts = self._source, {str(self._path): self.text}
         files = UnrunFiles(self._path, self.stored or Stored())
         try:
-            code = compile(self.text, str(self._path), "exec")
+            code = compile(migrated(self.text, self._path), str(self._path), "exec")
             if self._may_run and (names := self._run(code, name)) is not None:
                 return read_class(_class_in(names, name, source), texts, role)
             names = files.read(self.text)
@@ -153,7 +154,8 @@ class RuleFile:
 def class_of_run(path: Path, text: str, name: str) -> type[Rules]:
     """Run a file's text, and return one of its classes. Raises RulesError, and what `compile` does."""
     source = Source.of(path.name, text)
-    return _class_in(_run(path, compile(text, str(path), "exec", dont_inherit=True), source, {}), name, source)
+    code = compile(migrated(text, path), str(path), "exec", dont_inherit=True)
+    return _class_in(_run(path, code, source, {}), name, source)
 
 
 def _lacks(file: UnrunFile, name: str, value: Any) -> bool:
