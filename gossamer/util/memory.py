@@ -49,6 +49,8 @@ def check_memory(needed_bytes: int) -> None:
 @contextmanager
 def without_huge_pages() -> Iterator[None]:
     """Let new numpy arrays take only the pages that are written to, rather than 2 MiB around each."""
+    # numpy has no public switch. It reads NUMPY_MADVISE_HUGEPAGE only on import, which may precede ours, and that
+    # variable would also take huge pages from the large arrays of simulations.
     set_huge_pages = import_module("numpy._core.multiarray")._set_madvise_hugepage
     was_set = set_huge_pages(False)
     try:

@@ -15,10 +15,12 @@ import pytest
 import gossamer as gs
 from gossamer import AttackView, Evaluation
 from gossamer.errors import RunError
+from gossamer.experiment import load_experiment
 from gossamer.rules import Rules, RulesError, kept
 from gossamer.rules.attacks import ipm
 from gossamer.rules.drafts.as_file import function_as_file
 from gossamer.rules.methods import FedProx, epsilon
+from gossamer.trials.copies import with_copied_code
 from gossamer.util.code_copy import CodeCopy
 from gossamer.util.former_modules import present_name
 from gossamer.util.user_code import load_function
@@ -90,6 +92,21 @@ def test_a_stored_study_opens_and_reuses_its_trial(capsys: pytest.CaptureFixture
     Path("s.toml").write_text(f'{head}[[case]]\nname = "a"\n')
     gs.study("s.toml", out="moved-study")
     assert "1 runs, 1 of them cached" in "".join(capsys.readouterr())
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_study_notes_the_file_that_a_former_attack_reads() -> None:
+    Path("factor.txt").write_text("2")
+    lines = (
+        "import gossamer._reader, pathlib",
+        "FACTOR = pathlib.Path('factor.txt').read_text()",
+        "f = lambda view: 0",
+    )
+    Path("mine.py").write_text("\n".join(lines))
+    options = ("faults.attack=mine.py:f", "faults.liars=[0]")
+    experiment = load_experiment(shutil.copy(STORED.with_name("tiny.toml"), "."), options)
+    code = with_copied_code(experiment, {}).faults.attack_code
+    assert code is not None and [Path(path).name for path, _ in code.opened] == ["factor.txt"]
 
 
 @pytest.mark.parametrize(("home", "names"), FORMER_HOMES.items())

@@ -21,6 +21,7 @@ from gossamer.extras.typed import letters
 from gossamer.fleet.config.fleet import Fleet
 from gossamer.fleet.weights.starting import image_of
 from gossamer.report import asset
+from gossamer.util.whole_folder import copy_files
 
 _HERE: Final = Path(__file__).parent
 _SHARED_WITH_REPORTS: Final = ("colors.css", "boards.css", "board.svg")
@@ -31,8 +32,8 @@ def write_site(fleets: Sequence[Fleet], folder: Path, say: Callable[[str], None]
     for fleet in fleets:
         check_runnable(fleet)
     need_zig()
-    shutil.copytree(_HERE / "runtime", folder / "runtime", dirs_exist_ok=True, copy_function=shutil.copyfile)
-    shutil.copytree(_HERE / "page", folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
+    copy_files(_HERE / "runtime", folder / "runtime")
+    copy_files(_HERE / "page", folder)
     for name in _SHARED_WITH_REPORTS:
         (folder / name).write_text(asset(name), "utf-8", newline="\n")
     listed = [_write_fleet(fleet, folder / str(number), say) for number, fleet in enumerate(fleets)]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -25,8 +24,10 @@ from gossamer.fleet.new.from_run.learning import Learning
 from gossamer.fleet.weights.starting import image_with_given, read_given
 from gossamer.results.inference_job import inference_job
 from gossamer.results.kept import dump_kept
-from gossamer.results.recorded import MODEL, Recorded
+from gossamer.results.own_files import REPORT
+from gossamer.results.recorded import MODEL, STATE, Recorded
 from gossamer.util.details import as_details
+from gossamer.util.whole_folder import UNRELATED, copy_files
 
 _SAMPLES_BYTES: Final = 40_000  # A board holds its samples in RAM, with one byte per feature.
 _KEEP_USUAL: Final = 200
@@ -140,8 +141,6 @@ def _in_own_units(run: Recorded) -> Iterator[Path]:
     interface = replace(kept.interface(), prescaled_set=None)
     with TemporaryDirectory(prefix="gossamer-") as scratch:
         copy = Path(scratch, "run")
-        shutil.copytree(
-            run.folder, copy, ignore=shutil.ignore_patterns("state", "*.html"), copy_function=shutil.copyfile
-        )
+        copy_files(run.folder, copy, without={STATE, REPORT, *UNRELATED})
         (copy / MODEL).write_bytes(dump_kept(replace(kept, interface=lambda: interface)))
         yield copy
