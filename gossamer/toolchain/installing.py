@@ -35,11 +35,9 @@ _CHECKSUMS: Final = "checksums"  # It has a line of quick ones, and a line of th
 
 _PROGRAMS: Final = (
     *(f"usr/bin/xtensa-lx106-elf-{name}" for name in ("gcc", "as", "ld.bfd", "ar", "nm", "objcopy", "objdump", "size")),
-    "usr/bin/xtensa-lx106-elf-readelf",
+    *(f"usr/bin/xtensa-lx106-elf-{name}" for name in ("readelf", "addr2line")),
     "usr/bin/qemu-system-xtensa",
 )
-# It names crashes. An installation without it still counts as complete, since the system's does the same.
-_ADDR2LINE: Final = "usr/bin/xtensa-lx106-elf-addr2line"
 _TREES: Final = ("usr/lib/gcc/xtensa-lx106-elf", "usr/lib/xtensa-lx106-elf/bin")
 _UNUSED: Final = ("d21", "cc1plus", "lto1", "lto-dump", "g++-mapper-server", "plugin", "install-tools")
 _PROGRAM: Final = ".elf"  # a launcher has the program's name, the program this behind it
@@ -63,11 +61,8 @@ def is_installed(*, is_thorough: bool = False) -> bool:
     folder = cache_folder()
     if not all((folder / name).exists() for name in (_STAMP, *_PROGRAMS)):
         return False
-    try:
-        stored = (folder / _CHECKSUMS).read_bytes().splitlines()
-    except FileNotFoundError:  # Releases up to 0.33.0 wrote none.
-        return True
     with suppress(OSError):
+        stored = (folder / _CHECKSUMS).read_bytes().splitlines()
         return _checksums(folder, is_thorough) in stored
     return False
 
@@ -159,7 +154,7 @@ def _unpack(archives: Sequence[Path], folder: Path) -> None:
     for name in _UNUSED:
         for path in [*everything.glob(f"usr/lib/gcc/*/*/{name}"), everything / "usr/bin" / name]:
             shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
-    for name in (*_PROGRAMS, _ADDR2LINE, *_TREES):
+    for name in (*_PROGRAMS, *_TREES):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (everything / name).rename(folder / name)
     _copy_libraries(everything, folder)

@@ -165,7 +165,7 @@ def test_of_two_installations_at_once_one_does_it(cache: Path, monkeypatch: pyte
 
     def unpack(archives: list[Path], folder: Path) -> None:
         done.append(folder)
-        for name in (*installing._PROGRAMS, installing._ADDR2LINE):
+        for name in installing._PROGRAMS:
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).touch()
 

@@ -116,7 +116,7 @@ def test_damaged_tools_count_as_not_installed(damage):
     for name in installing._STAMP, *installing._PROGRAMS, "lib/libc.so":
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(b"x" * 9000)
-    assert installing.is_installed()  # Earlier releases wrote no checksums.
+    assert not installing.is_installed(), "it has no checksums"
     installing._write_checksums(folder)
     assert installing.is_installed() and toolchain.install() == folder
     (folder / "lib/libc.so").write_bytes(b"y" + b"x" * 8999)
