@@ -79,7 +79,7 @@ from gossamer.timing.workload import Workload
 from gossamer.util.files import whole_file, write_whole
 from gossamer.util.rows import json_lines
 from gossamer.util.settings import read_text
-from gossamer.util.whole_folder import recover, whole_folder
+from gossamer.util.whole_folder import entries, recover, whole_folder
 
 __all__ = [
     "FLEET",
@@ -420,7 +420,7 @@ def reserved(folder: Path) -> Iterator[None]:
             if not is_run(folder):
                 shutil.rmtree(folder / GIVEN, ignore_errors=True)
                 with suppress(OSError):
-                    if {path.name for path in folder.iterdir()} == {STATE, LOCK}:
+                    if {path.name for path in entries(folder)} == {STATE, LOCK}:
                         (folder / LOCK).unlink()
                         (folder / STATE).rmdir()
                         folder.rmdir()

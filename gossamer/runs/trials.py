@@ -6,6 +6,7 @@ import copy
 import json
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -27,6 +28,7 @@ from gossamer.runs.metrics.view import Evaluation
 from gossamer.runs.running import RunRequest, run_experiment
 from gossamer.runs.watching import Watcher
 from gossamer.util.files import write_changed
+from gossamer.util.whole_folder import entries
 
 
 def run_folder_of(path: Path, watcher: Watcher) -> Path:
@@ -100,7 +102,10 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
     if not is_new:
         fix = "delete or move this folder, and open the trial again"
         raise RunError(f"is not the study's trial, since {difference}", str(folder), fix)
-    shutil.rmtree(folder)
+    for path in entries(folder):
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    with suppress(OSError):  # It had a `.git`, or a file manager's files, before the run.
+        folder.rmdir()
     fix = f"a file that it reads has changed, or this version corrects its result; {REPEAT}"
     raise RunError(f"does not repeat the study's trial, since {difference}", str(folder), fix)
 

@@ -26,6 +26,8 @@ from gossamer.util.files import write_whole
 from gossamer.util.outputs import files_below
 from gossamer.util.scratch import JOURNAL, is_scratch, scratch_folder, sweep
 
+# Git and file managers put these into a folder that its user regards as empty. They stay when it is filled.
+UNRELATED: Final = frozenset({".git", ".DS_Store", "Thumbs.db", "desktop.ini"})
 _NEW: Final = "new"
 _OLD: Final = "old"
 _TURN: Final = "folders"  # Exchanges are brief, so all share one lock. Callers may hold that of the folder itself.
@@ -84,8 +86,8 @@ def recover(folder: Path) -> bool:
 
 
 def entries(folder: Path) -> list[Path]:
-    """List a folder without the scratch folders in it. Raises OSError."""
-    return [path for path in folder.iterdir() if not is_scratch(path.name)]
+    """List what keeps a folder from counting as empty: all but scratch folders and `UNRELATED`. Raises OSError."""
+    return [path for path in folder.iterdir() if not is_scratch(path.name) and path.name not in UNRELATED]
 
 
 def is_inside(name: str) -> bool:

@@ -218,6 +218,21 @@ def test_python_refuses_as_the_commands_do(here):
         assert contents() == before
 
 
+@pytest.mark.parametrize(("command", "written"), [("new mine", "experiment.toml"), (f"{RUN} -o mine", "run.json")])
+def test_the_files_of_git_and_file_managers_leave_a_folder_empty_and_stay(command, written, here):
+    for name in ".git/HEAD", ".DS_Store", "Thumbs.db", "desktop.ini":
+        mine(f"mine/{name}")
+    before = contents()
+    with reserved(here / "mine"):  # as a run that is refused
+        pass
+    assert contents() == before
+    mine("mine/.gitignore")
+    assert main(command.split()) == 2
+    Path("mine/.gitignore").unlink()
+    assert main(command.split()) == 0
+    assert Path("mine", written).is_file() and before.items() <= contents().items()
+
+
 def test_a_run_without_rounds_gives_way_unless_the_user_has_added_a_file(here):
     experiment = gs.load("../run").experiment
     with reserved(here / "never"):

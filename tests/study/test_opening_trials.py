@@ -245,6 +245,11 @@ def test_other_bits_are_refused_and_leave_no_run():
     with pytest.raises(gs.GossamerError, match="is not the study's trial.*delete or move"):
         gs.load(folder)
     assert (folder / "weights.npy").is_file()
+    shutil.rmtree(folder)
+    (folder / ".git").mkdir(parents=True)
+    with pytest.raises(gs.GossamerError, match="does not repeat"):
+        study.run("s", 1)
+    assert list(folder.iterdir()) == [folder / ".git"]
     result.write_bytes(kept[:100])
     with pytest.raises(gs.GossamerError, match="is damaged"):
         study.run("s", 1)
