@@ -48,7 +48,7 @@ def selects_rules(section: str, value: Any) -> bool:
     return names_rules(value) or (section == "policy" and isinstance(value, str) and value in METHODS)
 
 
-def other_choices(section: str, given: Any, mend: str, built_in: Collection[str]) -> str:
+def other_choices(section: str, given: Any, mend: str, policies: Collection[str]) -> str:
     """Add to the advice about an unknown name what else it may be, beside the built-in ones."""
     from gossamer.rules.methods import METHODS
 
@@ -57,8 +57,8 @@ def other_choices(section: str, given: Any, mend: str, built_in: Collection[str]
         return f"{mend}; {own}"
     if upgrade := _advice_on_attacks(given):
         return f'{upgrade}, and policy.name = "dpsgd" or a defence'
-    if close := similar_names(str(given), [*built_in, *METHODS], 0.8):
-        mend = allowed_names(built_in, close)
+    if close := similar_names(str(given), [*policies, *METHODS], 0.8):
+        mend = allowed_names(policies, close)
     return f"{mend}; {own}; or one of `gossamer experiment methods`"
 
 

@@ -52,6 +52,7 @@ def test_a_question_ends_its_sentence() -> None:
         ("policy.name=DPSGD", "is 'DPSGD'; did you mean 'dpsgd'? Allowed: gist, "),
         ("policy.name=D-PSGD", "is 'D-PSGD'; did you mean 'dpsgd'? Allowed: gist, "),
         ("policy.name=FedProx", "is 'FedProx'; did you mean 'fedprox'? Allowed: gist, "),
+        ("schedule.policy=Cosine", "is 'Cosine'; did you mean 'cosine'? Allowed: constant, "),
         ("train.batch_size=8", "unknown key; did you mean 'batch'? Allowed: "),
         ("train.learning_rate=0.1", "unknown key; did you mean 'lr'? Allowed: "),
         ("experiment.learning_rate=0.1", "unknown key; did you mean 'train.lr'? Allowed: "),

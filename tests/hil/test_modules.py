@@ -46,7 +46,7 @@ def test_the_command_compares_a_board_with_a_module(tmp_path: Path, capsys: pyte
         assert main(["board", "list", "--port", str(rom.path), "--module", "n8r8"]) == 2
         assert mentions(capsys.readouterr().err, "2 MB of PSRAM", "N8R8")
         assert main(["board", "list", "--port", str(rom.path), "--module", "n8r3"]) == 2
-        assert "unknown module; allowed n4, " in capsys.readouterr().err
+        assert mentions(capsys.readouterr().err, "unknown module; did you mean 'n8r", "Allowed: n4, ")
 
 
 @pytest.mark.long

@@ -304,7 +304,7 @@ def test_a_loss_that_comes_to_light_late_is_in_a_later_row(tmp_path: Path) -> No
         (["topology.redraw=true"], "topology.redraw: needs rounds that all nodes begin together"),
         (["churn.away=0.1"], "churn.away: needs rounds"),
         (["experiment.pace=lockstep", "time.cycles_per_instruction=2"], "instruction: has no effect in lockstep"),
-        (["experiment.pace=loose"], "experiment.pace: is 'loose'; allowed lockstep, free"),
+        (["experiment.pace=loose"], "experiment.pace: is 'loose'; did you mean 'lockstep'? Allowed: lockstep, free"),
         (['faults.event=[{at="round 1", do="kill", nodes=[1]}]'], "is 'kill', which needs rounds that all nodes begin"),
         (['faults.event=[{at="round 1", do="slow", nodes=[1], factor=0.5}]'], "factor: is 0.5"),
         (['faults.event=[{at="round 1", do="partition", nodes=[1], factor=2.0}]'], "partition has no such option"),

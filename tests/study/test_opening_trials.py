@@ -121,8 +121,8 @@ def test_curves_are_those_of_the_file():
     ("arguments", "words"),
     [
         (("b", 1, "link.loss=0.0"), "has no case 'b'; choose one of 'a'"),
-        (("a", 1), "has several situations; choose one of 'link.loss=0.0', 'link.loss=0.3'"),
-        (("a", 1, {"link.loss": 0.5}), "has no situation"),
+        (("a", 1), "has several grid points; choose one of 'link.loss=0.0', 'link.loss=0.3'"),
+        (("a", 1, {"link.loss": 0.5}), "has no grid point"),
         (("a", 3, "link.loss=0.0"), "has no seed 3; choose one of 1"),
     ],
 )

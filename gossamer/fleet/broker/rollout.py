@@ -255,7 +255,7 @@ class Rollout:
         if found is None:
             return f"{head} is running already"
         kept = " and ".join(found.kept) or "nothing"
-        scores = scores if status.asked else "it starts, but there are no held-out samples to judge it by"
+        scores = scores if status.asked else "it starts, but there are no held-out samples to test it on"
         return f"{head} ({self.courier.sent_bytes[board]:,} bytes sent): {kept} kept; {scores}"
 
     def _describe_absent(self, board: int) -> str:

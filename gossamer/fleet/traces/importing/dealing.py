@@ -189,7 +189,7 @@ def _share(
         if len(chosen) < wanted:
             place = own[0].group if len(boards) == 1 and own[0].group else where
             what = f"has too few examples of {name!r} for {shares.labels} labels per board and one test example"
-            notes.append((place, f"{what}: {len(chosen)} taught, {len(rest)} judged"))
+            notes.append((place, f"{what}: {len(chosen)} taught, {len(rest)} tested"))
         for number in range(taught):
             lessons[number].append(chosen[(number + len(tests)) % taught :: taught])
         tests.append(spread(rest, shares.judged))
