@@ -1,4 +1,4 @@
-"""Measure the CPU time and memory of a cluster's parts, beside an earlier release (docs/hardware/clusters.md).
+"""Measure the CPU time and memory of a cluster's parts, beside an earlier release (docs/results/speed.md).
 
 Run: python benchmarks/clusters.py [--nodes 8 128 500] [--beside COMMIT]
 

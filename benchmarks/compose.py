@@ -1,4 +1,4 @@
-"""Run 500 emulated nodes under Docker Compose, kill a container, and compare the bits (docs/hardware/clusters.md).
+"""Run 500 emulated nodes under Docker Compose, kill a container, and compare the bits (docs/results/speed.md).
 
 Run: python benchmarks/compose.py [--nodes 500] [--group-size 25] [--rounds 10]
 

@@ -1,4 +1,4 @@
-"""Measure a round through an MQTT broker, beside a release that did not encrypt (docs/hardware/clusters.md).
+"""Measure a round through an MQTT broker, beside a release that did not encrypt (docs/results/speed.md).
 
 Run: python benchmarks/encrypted_rounds.py [--beside COMMIT] [--rounds 200]
 
