@@ -36,6 +36,9 @@ def test_deploy_a_model(tmp_path: Path) -> None:
 def test_test_an_algorithm(tmp_path: Path) -> None:
     pytest.importorskip("matplotlib")
     output = follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE, again_from=AS_FLEET)
-    assert gain_over_silence(tmp_path / "reader/fleet.toml", output) > 0.1
-    included = re.findall(r"\{(runs/\S+)\}", (TUTORIALS / "test-an-algorithm.md").read_text("utf-8"))
-    assert len(included) == 2 and all((tmp_path / path).is_file() for path in included)
+    project, page = tmp_path / "digits", (TUTORIALS / "test-an-algorithm.md").read_text("utf-8")
+    assert gain_over_silence(project / "reader/fleet.toml", output) > 0.1
+    included = re.findall(r"\{(runs/\S+)\}", page)
+    assert len(included) == 2 and all((project / path).is_file() for path in included)
+    _, _, tables = (project / "experiment.toml").read_text("utf-8").partition("\n\n")
+    assert f"```toml\n{tables}```" in page
