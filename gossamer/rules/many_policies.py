@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection
-from functools import cache
+from dataclasses import replace
+from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from gossamer.rules.author import Rules
-from gossamer.rules.checking.checks import check
+from gossamer.rules.author import Rules, State
+from gossamer.rules.irregular import Irregular
 from gossamer.rules.layout import arrays, count
 from gossamer.rules.python.form import python_form
 from gossamer.rules.reading.classes import ReadClass, read_class
@@ -20,10 +22,9 @@ if TYPE_CHECKING:
 
 
 def read_policy(cls: type[Rules]) -> ReadClass:
-    """Read and check a built-in policy. Raises RulesError."""
+    """Read a built-in policy. Raises RulesError."""
     read = read_class(cls, {}, "policy")
-    check(read, one_coding=False)
-    return read
+    return replace(read, irregular=Irregular(read.written))
 
 
 class Nodes:
@@ -35,6 +36,7 @@ class Nodes:
         self.wanted: list[tuple[int, int, int]] = []
         self.heard: Collection[tuple[int, int, int]] = ()  # of `wanted`
         self.draw, self.choose = cache(state.draw), cache(state.choose)  # for all nodes at once
+        self.unlimited = State(0, 0, 0, 0, 0, steps=sys.maxsize)  # Built-in rules have no budget of steps.
         self._read, self._form = _prepared(cls)
         known = {**vars(state.settings), "weighing": state.settings.success, "units": len(state.units.sizes)}
         self._common = {name: one.type(known[name]) for name, one in self._read.fields.items() if one.home == "option"}
@@ -55,9 +57,13 @@ class Nodes:
         held["reference"] = state.memory.reference
         vars(rules).update({name: array[:, number] for name, array in held.items() if array is not None})
         rules.importance = np.empty(len(state.w), np.float32)
-        for name, item in arrays(self._read, "scratch").items():
-            setattr(rules, name, np.zeros(count(self._read.sizes[name], self._common), item.type))
+        vars(rules).update({name: array.copy() for name, array in self._scratch.items()})
         return rules
+
+    @cached_property
+    def _scratch(self) -> dict[str, np.ndarray]:
+        declared = arrays(self._read, "scratch").items()
+        return {name: np.zeros(count(self._read.sizes[name], self._common), item.type) for name, item in declared}
 
     def cut(self, number: int, parts: int) -> tuple[np.ndarray, dict[str, np.ndarray]]:
         """Let a node cut; return each unit's part, -1 for none, and its memory of the round, for `share`."""
@@ -66,7 +72,7 @@ class Nodes:
         part = np.full(len(rules.order), -1, np.int16)
         for k in range(parts):
             part[rules.order[rules.edge(k) : rules.edge(k + 1)]] = k
-        return part, {name: getattr(rules, name) for name in arrays(self._read, "scratch")}
+        return part, {name: getattr(rules, name) for name in self._scratch}
 
     def share(self, number: int, cut: dict[str, np.ndarray] | None) -> None:
         """Let a node share; with what `cut` returned, it does not cut again."""
@@ -82,6 +88,7 @@ class _Verbs(Rules):
     def __init__(self, nodes: Nodes, number: int) -> None:
         self._nodes, self._number = nodes, number
         self._memory: Any = nodes.state.memory
+        self._state = nodes.unlimited
 
     @property
     def send_counts(self) -> Any:

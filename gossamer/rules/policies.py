@@ -6,7 +6,7 @@ image, and parts of its checkpoint. Two helpers have a meaning for the numpy eng
 
 `local` shares nothing, so it has no rules. `choco` shares by those of `TopK`.
 
-Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also import its names from here.
+Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also import `Gist` and its constants from here.
 """
 
 # mypy: disable-error-code="override,no-untyped-def,no-untyped-call,no-any-return,assignment,arg-type,return-value"
@@ -15,7 +15,7 @@ Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also impo
 from __future__ import annotations
 
 from gossamer.rules.declare import f32, kept, option, scratch, u16, u32
-from gossamer.rules.gist import (  # noqa: F401
+from gossamer.rules.released_gist import (  # noqa: F401
     BALANCED,
     EQUAL,
     PENDING,

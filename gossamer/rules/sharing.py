@@ -13,7 +13,7 @@ from typing import ClassVar
 import numpy as np
 
 from gossamer.rules import policies as written
-from gossamer.rules.gist import Gist as GistRules
+from gossamer.rules.gist import GistRules
 from gossamer.rules.many_policies import Nodes
 from gossamer.rules.round import Memory as Memory
 from gossamer.rules.round import Round as Round

@@ -1,6 +1,6 @@
 """Group parameters into units, rank them and cut them into gist's segments (SPEC.md 6.2 to 6.4), many nodes at once.
 
-Nodes cut by the rules of `gossamer.rules.gist.Gist`. The cuts here are for programs that use them, and tests hold
+Nodes cut by the rules of `gossamer.rules.gist`. The cuts here are for programs that use them, and tests hold
 the rules against them.
 """
 

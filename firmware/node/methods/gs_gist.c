@@ -1,20 +1,20 @@
-/* Gist: decentralized learning in which a node sends mostly the important parts of its model.
+/* Gist: decentralized federated learning in which a node sends mostly the important parts of its model.
 
    Source: N. Asadi, H. I. Bengu, L. Wulfert, H. Woehrle and W. Kellerer, "Gist - Optimizing Segmentation for
    Decentralized Federated Learning on Tiny Devices", FLEdge-AI 2025, https://doi.org/10.1145/3737899.3768527.
 
    A microcontroller cannot afford to send its whole model to every neighbour in every round. Gist has three ideas:
 
-   1. Segments follow importance (`cut`). After training, a node sorts its parameters by importance, and cuts that
+   1. Segments follow importance (`cut`). After local training, a node sorts its parameters by importance, and cuts that
       order into segments of equal size. The parameters that matter most then travel together, wherever they lie in
       the model.
-   2. Segments are sent at random, the important ones more often (`draw_segments`, `draw_places`). Each message
-      carries one segment to one peer, and a segment is drawn in proportion to its mean importance. Important
-      parameters spread quickly, and the others still get their turn.
-   3. Successful senders count more (`message_weight`, `own_weight`). A message carries its sender's success, which
-      is its accuracy on validation samples. Once `threshold` messages are waiting, the receiver replaces each
-      parameter by the mean of its own and the received values, weighted by success. All policies share that queue
-      and that mean (SPEC.md 6.9).
+   2. Segments are sampled, the important ones more often (`draw_segments`, `draw_recipients`). Each message carries
+      one segment to one peer, and a segment is drawn in proportion to its mean importance. Important parameters
+      spread quickly, and the others still get their turn.
+   3. Accurate senders count more (`message_weight`, `own_weight`). A message carries its sender's validation accuracy,
+      which the code calls `success`. Once `threshold` messages are waiting, the receiver replaces each parameter by the
+      mean of its own and the received values, weighted by that accuracy. All policies share that queue and that mean
+      (SPEC.md 6.9).
 
    Start reading at `share`, which a node calls once per round. SPEC.md 6.4 defines every operation and its order.
 
@@ -25,8 +25,8 @@
      `score = "weight"`, `sends = 6` and `segments = 3`. We rank by the change in this round, and send 7 from 5.
    - `scores.py` lists the scores, among them the seven of their Table 3. They can also average scores across rounds.
    - `success_base` is raised to a merge weight as it is, whereas they first normalize the weights.
-   - By default, a node measures its success on a part of its own samples. Their nodes share a set with all classes.
-   - The head, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.
+   - By default, a node validates on a part of its own samples. Their nodes share a validation set with all classes.
+   - `head`, the score `pending` and `success = "verified"` go beyond the three ideas, and are off by default.
    - Gist does not imply a schedule here. The authors run it with AdaStair, which is `schedule.policy = "adastair"`.
 
    In this file, a method `name` is the function gist_name, and stands before its callers.
@@ -39,31 +39,31 @@
 #include "../rules/gs_rules_math.h"
 #include "gs_rank.h"
 
-/* --- Gist --------------------------------------------------------------------------------------------------------- */
+/* --- GistRules ---------------------------------------------------------------------------------------------------- */
 /* Cut the model into segments by importance, and send the important ones more often.
 
-   A unit is a group of parameters that is ranked and sent together; by default, it is one parameter. A place is
-   an index into the node's list of peers. The head is an optional segment 0 that goes to every peer. */
+   A unit is a group of parameters that is ranked and sent together, such as a kernel. By default, it is one parameter.
+   With the option `head`, segment 0 holds only the most important units, and goes to every peer in every round. */
 
 #define GIST_WEIGHT 0u
 #define GIST_UPDATE 1u
 #define GIST_PENDING 5u
 #define GIST_DRAWS_PER_SEND 2u
+#define GIST_ROUND_ROBIN 3u
 #define GIST_WITH_REPLACEMENT 0u
 #define GIST_WITHOUT_REPLACEMENT 1u
 #define GIST_BALANCED 2u
-#define GIST_NOT_PACKED 0u
 #define GIST_EQUAL 1u
 #define GIST_VERIFIED 2u
 #define GIST_NEUTRAL_SUCCESS 0.5f
 
-/* Segment k has the units order[bounds[k]] to order[bounds[k + 1] - 1]. */
+/* Segment k has the units order[bounds[k] : bounds[k + 1]]. */
 static uint32_t *gist_bounds(const gs_node_t *node)
 {
     return (uint32_t *)(void *)(node->policy);
 }
 
-/* Each segment's mean importance, and later its relative chance of being drawn. */
+/* Each segment's mean importance, and later the distribution to draw from. */
 static float *gist_p(const gs_node_t *node)
 {
     return (float *)(void *)(node->policy +
@@ -78,8 +78,8 @@ static uint16_t *gist_segment(const gs_node_t *node)
         sizeof(float) * (size_t)node->config.segments);
 }
 
-/* The peer that each message goes to. */
-static uint16_t *gist_place(const gs_node_t *node)
+/* The peer that each message goes to, as an index into the node's peers. */
+static uint16_t *gist_recipient(const gs_node_t *node)
 {
     return (uint16_t *)(void *)(node->policy +
         sizeof(uint32_t) * ((size_t)node->config.segments + 1u) +
@@ -118,18 +118,22 @@ static void gist_score_parameters(const gs_node_t *node)
     float *const reference = node->reference;
     float *const average = node->average;
     if (score == GIST_WEIGHT) {
+        /* self.importance = np.abs(self.w) */
         for (uint32_t i = 0u; i < parameters; ++i) {
             importance[i] = gs_absf(w[i]);
         }
     } else if (score == GIST_UPDATE) {
+        /* self.importance = np.abs(self.w - self.start) */
         for (uint32_t i = 0u; i < parameters; ++i) {
             importance[i] = gs_absf(gs_rules_sub(w[i], start[i]));
         }
     } else if (score == GIST_PENDING) {
+        /* self.importance = np.abs(self.w - self.reference) */
         for (uint32_t i = 0u; i < parameters; ++i) {
             importance[i] = gs_absf(gs_rules_sub(w[i], reference[i]));
         }
     } else {
+        /* self.importance = np.abs(self.average) */
         for (uint32_t i = 0u; i < parameters; ++i) {
             importance[i] = gs_absf(average[i]);
         }
@@ -145,77 +149,246 @@ static uint32_t gist_head_units(const gs_node_t *node)
     float *const importance = node->gradient;
     uint32_t *const order = gs_rank_order(node);
     const float head = node->config.head;
-    float total = 0.0f;
-    for (uint32_t u = 0u; u < units; ++u) {
-        total += importance[order[u]];
+    float sum = 0.0f;
+    /* wanted = self.head * self.importance[self.order[: self.units]].sum() */
+    for (uint32_t i = 0u; i < units; ++i) {
+        sum += importance[order[i]];
     }
+    float wanted = head * sum;
     uint32_t most = gs_rules_min(units, gs_rules_u32(head * (float)units) + 1u);
+    uint32_t end = most - 1u;
     float running = 0.0f;
-    for (uint32_t u = 0u; u < most; ++u) {
-        running += importance[order[u]];
-        if (running >= head * total) {
-            return u + 1u;
-        }
+    uint32_t sum2 = 0u;
+    /* return most - np.count_nonzero(np.cumsum(self.importance[self.order[: most - 1]]) >= wanted) */
+    for (uint32_t i = 0u; i < end; ++i) {
+        running += importance[order[i]];
+        sum2 += (uint32_t)(running >= wanted);
     }
-    return most;
+    return most - sum2;
 }
 
-/* Idea 1: sort the units by importance, and cut them into segments with equal shares of the parameters.
-
-   This sets `bounds`, and leaves each segment's mean importance in `p` (SPEC.md 6.4 a, b, f). */
-static void gist_cut(gs_node_t *node)
+/* Return the first segment that takes part in the draw. One that goes to every peer does not. */
+static uint32_t gist_first_drawn(const gs_node_t *node)
 {
-    const uint32_t parameters = node->config.model.parameters;
     const float head = node->config.head;
+    return head > 0.0f ? 1u : 0u;
+}
+
+/* Divide the remaining units among the segments from `first` on, in equal shares of their parameters. */
+static void gist_split_evenly(const gs_node_t *node, uint32_t first)
+{
     uint32_t *const bounds = gist_bounds(node);
     uint32_t *const order = gs_rank_order(node);
+    const uint32_t parameters = node->config.model.parameters;
+    const uint32_t segments = node->config.segments;
+    const uint32_t units = gs_units_count(&node->config.model, node->config.unit);
+    uint32_t start = bounds[first];
+    uint32_t sum = 0u;
+    /* remaining = self.parameters - self.sizes[self.order[:start]].sum() */
+    for (uint32_t i = 0u; i < start; ++i) {
+        sum += gs_rank_unit_size(node, order[i]);
+    }
+    uint32_t remaining = parameters - sum;
+    uint32_t end = start;
+    uint32_t filled = 0u;
+    const uint32_t end1 = first + 1u;
+    for (uint32_t k = end1; k < segments; ++k) {
+        /* Subtracting the share of the later segments rounds the share of the earlier ones up. */
+        uint32_t share = remaining - gs_rules_mul_div(segments - k, remaining, segments - first);
+        if (units == parameters) {
+            end = start + share;
+        } else {
+            /* This is a search in np.cumsum(sizes[order]), for which a node has no memory. */
+            while (filled < share) {
+                filled += gs_rank_unit_size(node, order[end]);
+                end += 1u;
+            }
+        }
+        bounds[k] = end;
+    }
+    bounds[segments + 1u - 1u] = units;
+}
+
+/* Idea 1: sort the units by importance, and cut them into segments (SPEC.md 6.4 a, b, f).
+
+   This sets `bounds`, and leaves each segment's mean importance in `p`. */
+static void gist_cut(gs_node_t *node)
+{
+    const float head = node->config.head;
+    uint32_t *const bounds = gist_bounds(node);
     const uint32_t segments = node->config.segments;
     float *const importance = node->gradient;
+    uint32_t *const order = gs_rank_order(node);
     float *const p = gist_p(node);
     gist_score_parameters(node);
     /* Ranking combines the scores into one importance per unit, and lists the units in `order`, highest first. */
     gs_rank(node);
-    /* The first segment behind the head. */
-    uint32_t first = 0u;
-    /* The number of parameters behind the head. */
-    uint32_t behind = parameters;
     if (head > 0.0f) {
-        first = 1u;
         bounds[1u] = gist_head_units(node);
-        const uint32_t end1 = bounds[1u];
-        for (uint32_t i = 0u; i < end1; ++i) {
-            behind -= gs_rank_unit_size(node, order[i]);
-        }
     }
-    uint32_t passed = 0u;
+    uint32_t first = gist_first_drawn(node);
+    gist_split_evenly(node, first);
     for (uint32_t k = first; k < segments; ++k) {
-        /* Subtracting the share of the later segments rounds the end of this one up. */
-        uint32_t end = behind - gs_rules_mul_div(segments - 1u - k, behind, segments - first);
-        uint32_t u = bounds[k];
-        float total = 0.0f;
-        while (passed < end) {
-            uint32_t number = order[u];
-            passed += gs_rank_unit_size(node, number);
-            total += importance[number];
-            u += 1u;
-        }
-        bounds[k + 1u] = u;
-        if (u > bounds[k]) {
-            p[k] = total / (float)(u - bounds[k]);
+        uint32_t index = bounds[k];
+        uint32_t end = bounds[k + 1u];
+        uint32_t members_length = end > index ? end - index : 0u;
+        if (members_length > 0u) {
+            float sum = 0.0f;
+            /* self.p[k] = self.importance[members].mean() */
+            for (uint32_t i = 0u; i < members_length; ++i) {
+                sum += importance[order[index + i]];
+            }
+            p[k] = sum / (float)members_length;
         }
     }
 }
 
-/* Add up `p`, in the order of the segments. */
-static float gist_sum_of_p(const gs_node_t *node)
+/* Idea 2: draw a segment for each message, in proportion to its mean importance (SPEC.md 6.4 b, c). */
+static void gist_draw_segments(const gs_node_t *node)
 {
     const uint32_t segments = node->config.segments;
     float *const p = gist_p(node);
-    float total = 0.0f;
-    for (uint32_t k = 0u; k < segments; ++k) {
-        total += p[k];
+    uint32_t *const bounds = gist_bounds(node);
+    const float base = node->config.base;
+    const uint32_t units = gs_units_count(&node->config.model, node->config.unit);
+    const uint32_t sends = node->config.sends;
+    gs_rng_t rng = gs_policy_stream(node);
+    uint16_t *const segment = gist_segment(node);
+    uint32_t first = gist_first_drawn(node);
+    uint32_t p_length = segments - first;
+    uint32_t ends_offset = first + 1u;
+    float sum = 0.0f;
+    /* total = p.sum() */
+    for (uint32_t i = 0u; i < p_length; ++i) {
+        sum += p[first + i];
     }
-    return total;
+    float total = sum;
+    /* If nothing is important, or training has diverged, all segments that have units get the same chance. */
+    bool holds = total == 0.0f;
+    if (!holds) {
+        holds = !gs_is_finite(total);
+    }
+    if (holds) {
+        /* p[:] = ends > starts */
+        for (uint32_t i = 0u; i < p_length; ++i) {
+            p[first + i] = (float)(bounds[ends_offset + i] > bounds[first + i]);
+        }
+    }
+    float sum2 = 0.0f;
+    /* p /= p.sum() */
+    for (uint32_t i = 0u; i < p_length; ++i) {
+        sum2 += p[first + i];
+    }
+    /* p /= p.sum() */
+    for (uint32_t i = 0u; i < p_length; ++i) {
+        p[first + i] = p[first + i] / sum2;
+    }
+    /* A softmax gives the less important segments a better chance. */
+    if (base > 1.0f) {
+        float value = gs_logf(base);
+        /* p[:] = np.where(ends > starts, np.exp(p * np.log(self.base)), 0.0) */
+        for (uint32_t i = 0u; i < p_length; ++i) {
+            p[first + i] = bounds[ends_offset + i] > bounds[first + i] ? gs_expf(p[first + i] * value) : 0.0f;
+        }
+    }
+    /* Sample by inverting the cumulative distribution. The segments after `last` are empty. */
+    float running = 0.0f;
+    /* self.p = np.cumsum(self.p) */
+    for (uint32_t i = 0u; i < segments; ++i) {
+        running += p[i];
+        p[i] = running;
+    }
+    uint32_t sum3 = 0u;
+    const uint32_t end1 = segments + 1u - 1u;
+    /* last = np.count_nonzero(self.bounds[1:] < self.units) */
+    for (uint32_t i = 0u; i < end1; ++i) {
+        sum3 += (uint32_t)(bounds[1u + i] < units);
+    }
+    uint32_t last = sum3;
+    for (uint32_t j = 0u; j < sends; ++j) {
+        float value2 = gs_rng_unit(gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j));
+        float x = value2 * p[segments - 1u];
+        uint32_t sum4 = 0u;
+        /* self.segment[j] = last - np.count_nonzero(self.p[:last] > x) */
+        for (uint32_t i = 0u; i < last; ++i) {
+            sum4 += (uint32_t)(p[i] > x);
+        }
+        segment[j] = (uint16_t)(last - sum4);
+    }
+}
+
+/* Take one step of a Fisher-Yates shuffle of the peers with the random number u, and return the dealt peer. */
+static uint32_t gist_deal(const gs_node_t *node, uint32_t step, uint32_t u)
+{
+    const uint32_t peers = node->state->peers;
+    uint16_t *const deck = gist_deck(node);
+    if (step == 0u) {
+        /* self.deck[: self.peers] = np.arange(self.peers) */
+        for (uint32_t i = 0u; i < peers; ++i) {
+            deck[i] = (uint16_t)i;
+        }
+    }
+    uint32_t other = step + gs_rng_below(u, peers - step);
+    uint32_t dealt = (uint32_t)deck[other];
+    deck[other] = (uint16_t)((uint32_t)deck[step]);
+    return dealt;
+}
+
+/* Choose one of the peers that got the fewest segments so far, with the random number u. */
+static uint32_t gist_least_served(const gs_node_t *node, uint32_t u)
+{
+    const uint32_t peers = node->state->peers;
+    /* This is a draw from np.flatnonzero(send_counts == send_counts.min()). For a few peers, loops are faster. */
+    uint32_t least = node->peers[0u].sends;
+    uint32_t ties = 0u;
+    for (uint32_t peer = 0u; peer < peers; ++peer) {
+        if (node->peers[peer].sends < least) {
+            least = node->peers[peer].sends;
+            ties = 0u;
+        }
+        if (node->peers[peer].sends == least) {
+            ties += 1u;
+        }
+    }
+    uint32_t chosen = 0u;
+    uint32_t to_skip = gs_rng_below(u, ties);
+    while (node->peers[chosen].sends != least || to_skip > 0u) {
+        if (node->peers[chosen].sends == least) {
+            to_skip -= 1u;
+        }
+        chosen += 1u;
+    }
+    node->peers[chosen].sends += 1u;
+    return chosen;
+}
+
+/* Choose a peer for each message, in the way that `spread` names (SPEC.md 6.4 d). */
+static void gist_draw_recipients(const gs_node_t *node)
+{
+    const uint32_t spread = node->config.spread;
+    const uint32_t sends = node->config.sends;
+    const uint32_t peers = node->state->peers;
+    uint16_t *const recipient = gist_recipient(node);
+    gs_rng_t rng = gs_policy_stream(node);
+    if (spread == GIST_ROUND_ROBIN) {
+        uint32_t value = node->state->cursor;
+        /* self.recipient = (self.cursor + np.arange(self.sends)) % self.peers */
+        for (uint32_t i = 0u; i < sends; ++i) {
+            recipient[i] = (uint16_t)(gs_rules_mod(value + i, peers));
+        }
+        node->state->cursor += sends;
+        return;
+    }
+    for (uint32_t j = 0u; j < sends; ++j) {
+        uint32_t u = gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j + 1u);
+        if (spread == GIST_WITH_REPLACEMENT) {
+            recipient[j] = (uint16_t)(gs_rng_below(u, peers));
+        } else if (spread == GIST_WITHOUT_REPLACEMENT) {
+            recipient[j] = (uint16_t)(gist_deal(node, gs_rules_mod(j, peers), u));
+        } else if (spread == GIST_BALANCED) {
+            recipient[j] = (uint16_t)(gist_least_served(node, u));
+        }
+    }
 }
 
 /* Return the index in `order` at which segment k begins. */
@@ -225,128 +398,7 @@ static uint32_t gist_edge(const gs_node_t *node, uint32_t k)
     return bounds[k];
 }
 
-/* Tell whether segment k takes part in the draw. The head and empty segments do not. */
-static bool gist_is_drawn(const gs_node_t *node, uint32_t k)
-{
-    const float head = node->config.head;
-    return (k > 0u || head == 0.0f) && gist_edge(node, k) < gist_edge(node, k + 1u);
-}
-
-/* Return `base` raised to x. The base 1 turns this off, and leaves x as it is. */
-static float gist_sharpen(const gs_node_t *node, float x, float base)
-{
-    (void)node;
-    return base > 1.0f ? gs_expf(x * gs_logf(base)) : x;
-}
-
-/* Return the first segment at which the running sum of `p` exceeds x, or else `last`. */
-static uint32_t gist_segment_at(const gs_node_t *node, float x, uint32_t last)
-{
-    float *const p = gist_p(node);
-    float running = 0.0f;
-    for (uint32_t k = 0u; k < last; ++k) {
-        running += p[k];
-        if (running > x && gist_is_drawn(node, k)) {
-            return k;
-        }
-    }
-    return last;
-}
-
-/* Idea 2: draw a segment for each message, in proportion to its mean importance (SPEC.md 6.4 b, c). */
-static void gist_draw_segments(const gs_node_t *node)
-{
-    const uint32_t segments = node->config.segments;
-    float *const p = gist_p(node);
-    const float base = node->config.base;
-    const uint32_t sends = node->config.sends;
-    gs_rng_t rng = gs_policy_stream(node);
-    uint16_t *const segment = gist_segment(node);
-    float total = gist_sum_of_p(node);
-    /* If nothing is important, or training has diverged, all segments get the same chance. */
-    if (!gs_is_finite(total) || total == 0.0f) {
-        for (uint32_t k = 0u; k < segments; ++k) {
-            p[k] = gist_is_drawn(node, k) ? 1.0f : 0.0f;
-        }
-        total = gist_sum_of_p(node);
-    }
-    uint32_t last = 0u;
-    for (uint32_t k = 0u; k < segments; ++k) {
-        if (gist_is_drawn(node, k)) {
-            p[k] = gist_sharpen(node, p[k] / total, base);
-            last = k;
-        }
-    }
-    total = gist_sum_of_p(node);
-    for (uint32_t j = 0u; j < sends; ++j) {
-        segment[j] = (uint16_t)(gist_segment_at(node, gs_rng_unit(gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j)) * total, last));
-    }
-}
-
-/* Take step t of a Fisher-Yates shuffle of the peers with the random number u, and return the dealt peer. */
-static uint32_t gist_deal(const gs_node_t *node, uint32_t t, uint32_t u)
-{
-    const uint32_t peers = node->state->peers;
-    uint16_t *const deck = gist_deck(node);
-    if (t == 0u) {
-        for (uint32_t peer = 0u; peer < peers; ++peer) {
-            deck[peer] = (uint16_t)peer;
-        }
-    }
-    uint32_t other = t + gs_rng_below(u, peers - t);
-    uint32_t dealt = (uint32_t)deck[other];
-    deck[other] = (uint16_t)((uint32_t)deck[t]);
-    return dealt;
-}
-
-/* Choose one of the peers that got the fewest segments so far, with the random number u. */
-static uint32_t gist_least_served(const gs_node_t *node, uint32_t u)
-{
-    const uint32_t peers = node->state->peers;
-    uint32_t least = node->peers[0u].sends;
-    uint32_t candidates = 0u;
-    for (uint32_t peer = 0u; peer < peers; ++peer) {
-        if (node->peers[peer].sends < least) {
-            least = node->peers[peer].sends;
-            candidates = 0u;
-        }
-        candidates += (uint32_t)(node->peers[peer].sends == least);
-    }
-    /* The number of candidates to pass over. */
-    uint32_t ahead = gs_rng_below(u, candidates);
-    uint32_t found = 0u;
-    while (node->peers[found].sends != least || ahead > 0u) {
-        ahead -= (uint32_t)(node->peers[found].sends == least);
-        found += 1u;
-    }
-    node->peers[found].sends += 1u;
-    return found;
-}
-
-/* Choose a peer for each message, in the way that `spread` names (SPEC.md 6.4 d). */
-static void gist_draw_places(const gs_node_t *node)
-{
-    const uint32_t sends = node->config.sends;
-    const uint32_t spread = node->config.spread;
-    gs_rng_t rng = gs_policy_stream(node);
-    const uint32_t peers = node->state->peers;
-    uint16_t *const place = gist_place(node);
-    for (uint32_t j = 0u; j < sends; ++j) {
-        if (spread == GIST_WITH_REPLACEMENT) {
-            place[j] = (uint16_t)(gs_rng_below(gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j + 1u), peers));
-        } else if (spread == GIST_WITHOUT_REPLACEMENT) {
-            place[j] = (uint16_t)(gist_deal(node, gs_rules_mod(j, peers), gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j + 1u)));
-        } else if (spread == GIST_BALANCED) {
-            place[j] = (uint16_t)(gist_least_served(node, gs_rng_at(&rng, GIST_DRAWS_PER_SEND * j + 1u)));
-        } else {
-            /* The peers take turns. */
-            place[j] = (uint16_t)(gs_rules_mod(node->state->cursor, peers));
-            node->state->cursor += 1u;
-        }
-    }
-}
-
-/* Return the weight field of this node's messages, which is its success in this round. */
+/* Return the number that this node's messages carry, which is its validation accuracy in this round. */
 static float gist_field(const gs_node_t *node)
 {
     const float success = node->success;
@@ -375,39 +427,54 @@ void gs_gist_share(gs_node_t *node)
     const uint32_t segments = node->config.segments;
     const uint32_t sends = node->config.sends;
     uint16_t *const segment = gist_segment(node);
-    uint16_t *const place = gist_place(node);
+    uint16_t *const recipient = gist_recipient(node);
     gist_cut(node);
     gist_draw_segments(node);
-    gist_draw_places(node);
+    gist_draw_recipients(node);
+    uint32_t message = 0u;
     if (head > 0.0f) {
-        uint32_t head_ = gist_pack_segment(node, 0u);
-        gist_send_to_all(node, head_);
+        message = gist_pack_segment(node, 0u);
+        gist_send_to_all(node, message);
     }
     /* The node has one message buffer, so all copies of a segment leave before the next one is packed. */
-    for (uint32_t k = 0u; k < segments; ++k) {
-        if (!gist_is_drawn(node, k)) {
-            continue;
+    const uint32_t end1 = gist_first_drawn(node);
+    for (uint32_t k = end1; k < segments; ++k) {
+        uint32_t sum = 0u;
+        /* if np.any(self.segment == k): */
+        for (uint32_t i = 0u; i < sends; ++i) {
+            sum += (uint32_t)((uint32_t)segment[i] == k);
         }
-        uint32_t part = GIST_NOT_PACKED;
-        for (uint32_t j = 0u; j < sends; ++j) {
-            if ((uint32_t)segment[j] == k) {
-                if (part == GIST_NOT_PACKED) {
-                    part = gist_pack_segment(node, k);
+        if (sum != 0u) {
+            message = gist_pack_segment(node, k);
+            for (uint32_t j = 0u; j < sends; ++j) {
+                if ((uint32_t)segment[j] == k) {
+                    gs_segment_send(node, (uint32_t)recipient[j], message);
                 }
-                gs_segment_send(node, (uint32_t)place[j], part);
             }
         }
     }
 }
 
-/* Idea 3: weight a message by its sender's success, which `field` holds (SPEC.md 6.9).
-
-   With VERIFIED, the receiver passes a success that it has measured on its own samples instead (SPEC.md 6.10). */
-float gs_gist_message_weight(const gs_node_t *node, float field)
+/* Return the accuracy itself, or `success_base` raised to it if that base is above 1. */
+static float gist_merge_weight(const gs_node_t *node, float accuracy)
 {
     const uint32_t weighing = node->config.success;
     const float success_base = node->config.success_base;
-    return weighing == GIST_EQUAL ? 1.0f : gist_sharpen(node, field, success_base);
+    if (weighing == GIST_EQUAL) {
+        return 1.0f;
+    }
+    if (success_base > 1.0f) {
+        return gs_expf(accuracy * gs_logf(success_base));
+    }
+    return accuracy;
+}
+
+/* Idea 3: weight a message by its sender's validation accuracy, which `field` holds (SPEC.md 6.9).
+
+   With VERIFIED, the receiver passes a score that it has measured on its own samples instead (SPEC.md 6.10). */
+float gs_gist_message_weight(const gs_node_t *node, float field)
+{
+    return gist_merge_weight(node, field);
 }
 
 /* Weight the node's own model on the same scale as the messages. */
@@ -416,9 +483,5 @@ float gs_gist_own_weight(const gs_node_t *node, float others)
     (void)others;
     const uint32_t weighing = node->config.success;
     const float success = node->success;
-    const float success_base = node->config.success_base;
-    if (weighing == GIST_EQUAL) {
-        return 1.0f;
-    }
-    return gist_sharpen(node, weighing == GIST_VERIFIED ? GIST_NEUTRAL_SUCCESS : success, success_base);
+    return gist_merge_weight(node, weighing == GIST_VERIFIED ? GIST_NEUTRAL_SUCCESS : success);
 }

@@ -7,7 +7,7 @@ So the class is lowered again until nothing new is learned. Facts only ever beco
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Collection, Hashable
 from typing import Any, NamedTuple
 
 from gossamer.rules import tree
@@ -43,8 +43,9 @@ NOTHING_PASSED = Passed((None, None), (Size(), Size()), Size())  # if the call w
 class Knowledge:
     """Hold facts by key. `news` is the place of the latest one that changed in this pass."""
 
-    def __init__(self, irregular: Irregular, received: tuple[Passed, ...] = ()) -> None:
+    def __init__(self, irregular: Irregular, received: tuple[Passed, ...] = (), streamed: Collection[int] = ()) -> None:
         self.irregular = irregular
+        self.streamed = streamed  # each `cumsum` that need not be stored, by its `id`
         self.received = received  # what this try takes the arrays of a message to be; none for a model
         self.packed: list[Passed] = []  # what this pass has found them to be
         self._corrected: dict[Hashable, tuple[Expr | None, ...]] = {}  # the shapes of results that were guessed wrong

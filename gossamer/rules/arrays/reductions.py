@@ -138,11 +138,24 @@ def cumsum(frame: Frame, operation: Operation) -> Value:
     """Lower `np.cumsum`."""
     code, array = frame.code, frame.array(operation.operands[0])
     code.take(array.shape[0])
+    if id(operation) in frame.knowledge.streamed:
+        return _running_sums(code, array)
     found, total = frame.space_for(array, operation.at), code.variable("sum", numbers.zero(array.element))
     with code.each(array.shape) as index:
         code.assign(total, code.exactly("+", total, array.get(index)))
         code.assign(found.get(index), total)
     return replace(found, borrows=frozenset())
+
+
+def _running_sums(code: Code, array: Elements) -> Lazy:
+    """Return the sums of `cumsum` for a loop that reads each of them once, in order."""
+    total = code.variable("running", numbers.zero(array.element))
+
+    def element(index: Index) -> Expr:
+        code.assign(total, code.exactly("+", total, array.get(index)))
+        return total
+
+    return Lazy(element=total.type, shape=array.shape, bounds=array.bounds, compute=element, sources=array.reads)
 
 
 def matmul(frame: Frame, operation: Operation) -> Value:

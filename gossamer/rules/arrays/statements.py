@@ -37,16 +37,17 @@ _TRIES_MAX: Final = 6
 _TRUE: Final = tree.Literal("bool", True, at=NOWHERE)
 
 
-def lower(read: ReadClass) -> ReadClass:
+def lower(read: ReadClass, streamed: Collection[int] = ()) -> ReadClass:
     """Return a class whose methods have only loops over elements. Raises RulesError.
 
     What `merge` reads depends on what `share` packs. The first try takes a single vector for the model, and guesses
-    any other arrays. Each further try takes them to be what the ones before have packed.
+    any other arrays. Each further try takes them to be what the ones before have packed. `streamed` has the `id` of
+    each `cumsum` that is computed while it is read.
     """
     refuse_mixed_types(read)
     received = () if read.contents is None or read.contents == VECTOR else messages.guessed(read.contents)
     for tries in range(_TRIES_MAX):
-        knowledge = Knowledge(Irregular(read.written), received)
+        knowledge = Knowledge(Irregular(read.written), received, streamed)
         lowered = _lowered(read, knowledge)
         packed = tuple(knowledge.packed)
         if tries and packed:

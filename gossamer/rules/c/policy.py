@@ -15,6 +15,7 @@ from gossamer.rules.c.function import ATOM
 from gossamer.rules.c.literals import C_TYPES, declaration, literal
 from gossamer.rules.c.names import Constants
 from gossamer.rules.c.trusted import TrustedFunction
+from gossamer.rules.c.trusted_arrays import lower_trusted
 from gossamer.rules.declare import TYPE_NAMES
 from gossamer.rules.layout import WIDTHS, arrays
 from gossamer.rules.reading.classes import ReadClass
@@ -49,7 +50,7 @@ def policy_code(read: ReadClass, prefix: str, exported: Collection[str] = ()) ->
 
     `exported` names the functions that only other files call: methods, and `bytes` for the size of the arrays.
     """
-    constants = Constants(prefix, {})
+    read, constants = lower_trusted(read), Constants(prefix, {})
     functions = list(_functions(prefix, read, constants, exported))
     return [*constants.definitions(), *_memory(prefix, read, exported), *functions]
 
@@ -108,7 +109,7 @@ class _CoreFunction(TrustedFunction):
         return super()._write(value, store)
 
     def _array(self, array: tree.Array) -> str:
-        if array.home == "scratch":
+        if array.home == "scratch" or isinstance(array, tree.Window):
             return super()._array(array)
         place = _ARRAYS.get(array.name, f"node->{array.name}")
         return self._once(array.name, f"{C_TYPES[array.type[:-2]]} *const {{}} = {place};")

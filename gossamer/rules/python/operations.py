@@ -221,6 +221,8 @@ def reduce(rules: Rules, name: str, axis: int | None, array: Array, number: Any 
 
 def _sum(lines: Array) -> Any:
     """Add in the order of the indices, beginning with +0."""
+    if lines.dtype == np.uint32:  # No array has enough of them to overflow.
+        return np.add.reduce(lines, axis=0, dtype=np.int64)
     zero = np.zeros(lines.shape[1:], wide(lines).dtype)[()]
     if lines.dtype != np.float32:
         return running_sums(lines)[-1] if len(lines) else zero

@@ -1,0 +1,84 @@
+"""Rule files that inherit from `Gist` keep their hashes, memory and bits, and that class sends what nodes send."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+from gossamer.rules import load
+from gossamer.rules.gist import Gist, GistRules
+from gossamer.rules.many_policies import Nodes
+from gossamer.rules.round import Round
+from gossamer.spec.constants import PolicyKind, Spread, Unit
+from tests.compatibility.test_released_methods import crcs_of, memory_of, steps_of
+from tests.spec.test_policies import settings, state_of
+
+CHILD = """from gossamer.rules import option, u32
+from gossamer.rules.{module} import Gist
+
+class Mine(Gist):
+    segments, sends, units = option(u32, 3), option(u32, 4), option(u32, 69)
+    parts = "segments"
+
+    def most_messages(self):
+        return 20
+
+    def begin_round(self):
+        self.sizes[:] = 1
+
+    def is_drawn(self, k: u32) -> bool:
+        return k != 1 and super().is_drawn(k)
+
+    def field(self) -> float:
+        return self.sharpen(self.success, 2.0) + self.sum_of_p()
+"""
+# These were recorded before `gist.py` used arrays: the hash, the bytes kept and of scratch, and the steps.
+RELEASED = 0xE40C0FF7, (8296, 52), (0, 251.25, 0)
+CRCS = 2688092760, 2966522730  # of a run in lockstep and of a free one
+
+
+def child(folder: Path, module: str = "gist") -> str:
+    (folder / "mine.py").write_text(CHILD.format(module=module))
+    return f"{folder}/mine.py:Mine"
+
+
+@pytest.mark.parametrize("module", ["gist", "policies"])
+def test_a_subclass_keeps_its_hash_memory_and_steps(module: str, tmp_path: Path) -> None:
+    source = child(tmp_path, module)
+    assert (load(source).hash, memory_of(source), steps_of("mine", source, tmp_path)) == RELEASED
+    assert load(source, run=False).hash == RELEASED[0]
+
+
+@pytest.mark.long
+def test_a_subclass_keeps_its_bits(tmp_path: Path) -> None:
+    assert crcs_of("mine", child(tmp_path), tmp_path, ("lockstep", "free")) == CRCS
+
+
+def shared(cls: type, state: Round) -> list[Any]:
+    """Return the segments and the messages of the nodes that have peers."""
+    nodes, segments = Nodes(cls, state), []
+    for number in np.flatnonzero(state.sending).tolist():
+        part, memory = nodes.cut(number, state.settings.segments)
+        nodes.share(number, memory)
+        segments.append(part.tolist())
+    return [segments, nodes.sent]
+
+
+@pytest.mark.parametrize("spread", Spread)
+def test_arrays_send_what_loops_send_also_of_a_diverged_model(spread: Spread) -> None:
+    """The largest base overflows the softmax, and the largest `head` leaves nothing to draw."""
+    for unit, head, base in product((Unit.PARAMETER, Unit.KERNEL, Unit.LAYER), (0.0, 0.3, 0.999), (1.0, 3e38)):
+        chosen = settings(policy=PolicyKind.GIST, spread=spread, unit=unit, head=head, base=base, segments=4)
+        found = []
+        for cls in Gist, GistRules:
+            state = state_of(chosen)
+            w = state.w.copy()
+            w[3, 0], w[7, 1], w[:, 2], w[20, 3] = np.nan, np.inf, state.start[:, 2], 1e9
+            with np.errstate(all="ignore"):
+                found.append(shared(cls, replace(state, w=w)))
+        assert found[0] == found[1] and found[0][1], (unit, head, base)
