@@ -22,7 +22,6 @@ from gossamer import __version__
 from gossamer.cli.groups import boards, emu, experiment, exporting, fleet, models, results, running, toolchain
 from gossamer.cli.groups.grouped_help import RunCommand
 from gossamer.cli.options import ERROR_EXIT, INTERRUPTED_EXIT, REFUSED, Commands
-from gossamer.util.suggestions import did_you_mean, similar_names
 
 # What `gossamer --help` lists, in this order: a function is a command, and a Typer is a group of commands.
 _COMMANDS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
@@ -50,6 +49,8 @@ class _UnderHeadings(Commands):
     """List the commands under the headings of `_COMMANDS`, and suggest the group that a typed command is in."""
 
     def similar_commands(self, name: str) -> list[str]:
+        from gossamer.util.suggestions import similar_names
+
         paths = [
             (group, inner) for group, command in self.commands.items() for inner in getattr(command, "commands", ())
         ]
@@ -163,6 +164,8 @@ def main(arguments: list[str] | None = None) -> int:
 
 def _refusal(error: Any) -> str:
     """Return typer's complaint, with our own suggestion for an unknown option."""
+    from gossamer.util.suggestions import did_you_mean, similar_names
+
     if not hasattr(error, "possibilities") or error.ctx is None:
         return str(error.format_message()).rstrip(".")
     options = [name for one in error.ctx.command.get_params(error.ctx) for name in one.opts if name.startswith("--")]

@@ -9,8 +9,6 @@ from typing import Annotated, Any, Final, override
 
 import typer
 
-from gossamer.util.suggestions import did_you_mean, similar_names
-
 REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names the base class of its errors only from 0.28 on.
 ERROR_EXIT = 2
 PARTED_EXIT = 1
@@ -103,6 +101,8 @@ class Commands(typer.core.TyperGroup):
     @override
     def similar_commands(self, name: str) -> list[str]:
         """Return the commands to suggest for an unknown one."""
+        from gossamer.util.suggestions import similar_names
+
         return similar_names(name, self.commands)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
@@ -111,6 +111,8 @@ class Commands(typer.core.TyperGroup):
         try:
             return super().resolve_command(ctx, args)
         except REFUSED as error:
+            from gossamer.util.suggestions import did_you_mean
+
             if not name.startswith("-"):
                 question = did_you_mean(self.similar_commands(name))
                 error.message = "; ".join(filter(None, (f"No such command {name!r}", question)))

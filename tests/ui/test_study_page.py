@@ -264,6 +264,6 @@ def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, m
     found = [(trial, outcome) for trial in trials]
     html = page(Description(replace(study, trials=trials), found, references=references, state="finished"))
     assert len(html.encode()) <= 5_000_000
-    assert html.count('<details class="trial"') == 1000 and html.count(">gap to the best<") == situations
+    assert html.count('<details class="trial"') == 1000 and html.count(">gap to the best</th>") == situations
     assert "Accuracy against modelled energy" in html and "More warnings (4,992)" in html
     assert ("best 30 of 1,000 cases" in html, "only tables" in html) == (situations == 1, situations > 1)

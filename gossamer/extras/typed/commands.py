@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
+import difflib
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, NamedTuple
-
-from gossamer.util.suggestions import did_you_mean, similar_names
 
 from .encoding import TextEncoder
 from .errors import TypedError, WordingError
@@ -179,5 +178,8 @@ def wording_rows(wordings: Sequence[Wording], encoder: TextEncoder) -> list[tupl
     return [(wording.label, wording.features(encoder)) for wording in wordings]
 
 
-def _nearest(name: str, names: Collection[str]) -> str:
-    return did_you_mean(similar_names(name, sorted(names)))
+def _nearest(name: str, names: Collection[str]) -> str | None:
+    """Suggest a name. ESPHome loads this package alone, so it cannot import `gossamer.util.suggestions`."""
+    folded = {one.casefold(): one for one in sorted(names)}
+    found = difflib.get_close_matches(name.casefold(), folded, 1)
+    return f"did you mean {folded[found[0]]!r}?" if found else None
