@@ -98,13 +98,13 @@ class Commands(typer.core.TyperGroup):
             for parameter in command.params:
                 _hide_type(parameter)
 
-    @override
     def similar_commands(self, name: str) -> list[str]:
         """Return the commands to suggest for an unknown one."""
         from gossamer.util.suggestions import similar_names
 
         return similar_names(name, self.commands)
 
+    @override
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Find the command, or refuse its name with a suggestion."""
         name = args[0]
