@@ -17,6 +17,7 @@ from gossamer.fleet.new.tables import BoardTables, example_tables, write_tables
 from gossamer.runs.workflow import write_ci
 from gossamer.system import IS_WINDOWS, quoted, system
 from gossamer.util.files import bundled
+from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 from gossamer.util.whole_folder import copy_files, entries, whole_folder
 
 _EXAMPLES: Final = bundled("examples")
@@ -138,7 +139,8 @@ def drafting(
     """Do as `begin`, but yield the project's file in a draft, which becomes `folder` only when the block has ended."""
     start = STARTS.get(kind)
     if start is None:
-        raise RunError(f"there is no starter {kind!r}", "--from", f"choose one of: {', '.join(STARTS)}")
+        fix = joined_advice(did_you_mean(similar_names(kind, STARTS)), f"choose one of: {', '.join(STARTS)}")
+        raise RunError(f"there is no starter {kind!r}", "--from", fix)
     kinds = choose_boards(kind, boards)
     system.refuse_name(folder)
     name = folder.resolve().name

@@ -35,7 +35,7 @@ def blobs() -> Dataset:
             classes=_BLOBS // 2,
             feature_scale=1 / 64,
             feature_offset=-2.0,
-            source="made up here",
+            source="synthetic",
             licence="Apache-2.0",
         )
     )
@@ -99,7 +99,7 @@ def mnist_1d() -> Dataset:
             classes=len(_DIGITS),
             feature_scale=1.0,
             feature_offset=0.0,
-            source="made up here, as S. Greydanus, D. Kobak: Scaling Down Deep Learning with MNIST-1D, 2024, tells",
+            source="synthetic, following S. Greydanus, D. Kobak: Scaling Down Deep Learning with MNIST-1D, 2024",
             licence="Apache-2.0",
         )
     )

@@ -47,7 +47,7 @@ def shapes() -> Dataset:
             classes=0,
             feature_scale=1 / 255,
             feature_offset=0.0,
-            source="made up here",
+            source="synthetic",
             licence="Apache-2.0",
             objects=Objects(np.nonzero(drawn)[1], label[drawn], boxes, _NAMES, (_SIDE, _SIDE, 1)),
         )

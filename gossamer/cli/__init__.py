@@ -167,7 +167,7 @@ def _refusal(error: Any) -> str:
     from gossamer.util.suggestions import did_you_mean, similar_names
 
     if not hasattr(error, "possibilities") or error.ctx is None:
-        return str(error.format_message()).rstrip(".")
+        return str(error.format_message()).replace(": Value error, ", ": ", 1).rstrip(".")  # pydantic's prefix
     options = [name for one in error.ctx.command.get_params(error.ctx) for name in one.opts if name.startswith("--")]
     return "; ".join(filter(None, (error.message, did_you_mean(similar_names(error.option_name, options, 0.7), ""))))
 

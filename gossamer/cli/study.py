@@ -147,7 +147,7 @@ class _StudyPrinter(Printer):
             for line in setting_lines(cases):
                 print(in_line(line))
         if ending.references:
-            print("\nthe trained baselines in brackets take as many steps as the best case, with validated settings")
+            print("\nthe baselines in parentheses train for as many steps as the best case, tuned on validation data")
         if target is not None:
             print(f"\nseconds and joules count until the {metric.label} reaches {target:g}, in the seeds where it does")
         if note := network_note(ending.found):

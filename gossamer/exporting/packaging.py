@@ -58,7 +58,7 @@ class Packaging:
                 where = "on other processors, it uses portable C"
             sizes = f"{other.arena.peak_bytes:,} bytes of arena and {other.flash_bytes:,} of constants"
             if other.placement.fast_bytes:
-                sizes += f", {other.placement.fast_bytes:,} of them copied to RAM"
+                sizes += f", whose copies take another {other.placement.fast_bytes:,} bytes of RAM"
             yield f"{where}: {sizes}"
         if self.data is None:
             yield "the example's input is random; --data FILE.npz stores a real sample"

@@ -139,7 +139,7 @@ def cost_lines(cost: Cost) -> list[str]:
     energy, first = joules(total_j / nodes), _first_empty(cost, range(nodes))
     figures = _figures(cost, [first])
     battery = f"{figures['battery']} last {figures['battery life']}"
-    flash = f", and the flash {figures['flash life']}" if cost.flash_erases[first] else ""
+    flash = f"; the flash wears out in {figures['flash life']}" if cost.flash_erases[first] else ""
     source = "modelled, not measured" if basis([cost]) == MODELLED else "predicted from measurements"
     return [
         f"{source}: {duration(cost.seconds)} and {energy} per node over {cost.network}"

@@ -11,7 +11,8 @@ def similar_names(name: str, known: Iterable[str], cutoff: float = 0.6, count: i
     """Return up to `count` known names that resemble `name` without regard to case, the most likely first.
 
     A name that differs only in case and separators comes first, then one that is the initials of `name`, as `lr` is of
-    `learning_rate`. The others need a similarity of `cutoff`, from 0 to 1.
+    `learning_rate`. The others need a similarity of `cutoff`, from 0 to 1. A name that `name` negates, as `non-iid`
+    does `iid`, is left out.
     """
     known = list(known)
     words = _words(name)
@@ -21,6 +22,7 @@ def similar_names(name: str, known: Iterable[str], cutoff: float = 0.6, count: i
     same = [one for spelling in spellings for one in known if "".join(_words(one)) == spelling]
     folded = {one.casefold(): one for one in known}
     close = [folded[one] for one in get_close_matches(name.casefold(), folded, count, cutoff)]
+    close = [one for one in close if "".join(words) != "".join(["non", *_words(one)])]
     return list(dict.fromkeys([*same, *close]))[:count]
 
 

@@ -122,7 +122,7 @@ def test_version(capsys: pytest.CaptureFixture[str]) -> None:
     [
         (["frobnicate"], "No such command 'frobnicate'"),
         (["run"], "Missing argument"),
-        (["run", "x.toml", "--on", "moon"], "Invalid value for '--on'"),
+        (["run", "x.toml", "--on", "moon"], "Invalid value for '--on': 'moon' is not one of 'sim', "),
         (["compare", "a", "--nope"], "No such option"),
         (["run", "none.toml"], "none.toml: cannot be read: No such file or directory"),
         (["compare", "none", "other"], "none: holds no run; give the folder that `gossamer run` wrote"),

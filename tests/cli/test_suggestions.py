@@ -22,6 +22,8 @@ EXAMPLE = str(Path(__file__).parents[2] / "examples" / "digits_gist.toml")
         ("learning_rate", ["learning", "lr"], ["lr"]),
         ("acc_x", ["ax", "AccX"], ["AccX"]),
         ("length", ["l"], []),  # One word has no initials.
+        ("non-IID", ["iid", "dirichlet"], []),
+        ("noniid", ["iid", "dirichlet"], []),
         ("_", ["-"], []),
         ("banana", ["batch", "lr"], []),
     ],

@@ -87,9 +87,10 @@ def test_what_pip_compiled_stays_behind(tmp_path: Path) -> None:
     [
         (["new", "taken"], "taken: already exists; delete it if it is not needed, or choose another name"),
         (["new", "my first"], "my first: is not a valid experiment name; use up to 64 letters"),
+        (["new", "x", "--from", "ardiuno"], "--from: there is no starter 'ardiuno'; did you mean 'arduino'? Choose"),
         (
-            ["new", "x", "--from", "nothing"],
-            "--from: there is no starter 'nothing'; choose one of: digits, csv, rules, sensor",
+            ["new", "x", "--from", "banana"],
+            "--from: there is no starter 'banana'; choose one of: digits, csv, rules, sensor",
         ),
     ],
 )

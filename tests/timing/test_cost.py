@@ -370,7 +370,7 @@ def test_resumed_progress_ends_at_the_final_score(tmp_path: Path, capsys: pytest
 def test_the_lives_in_the_summary_are_those_of_one_node(tmp_path: Path) -> None:
     lives = {"mean_ma": [50.0, 100.0], "battery_mah": [1000.0, 200.0], "flash_life_h": [5.0, 7.0]}
     cost = replace(cost_of(pair(tmp_path)), **{name: np.array(own) for name, own in lives.items()})  # type: ignore[arg-type]
-    assert mentions(cost_lines(cost)[1], "100 mA", "200 mAh", "flash 7")
+    assert mentions(cost_lines(cost)[1], "100 mA", "200 mAh", "flash wears out in 7")
     assert mentions(cost_lines(cost)[2], "flash", "time.round_every_s")
     assert not mentions(cost_lines(replace(cost, flash_life_h=np.array([1e6, 1e6]))), "time.round_every_s")
 

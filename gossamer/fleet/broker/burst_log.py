@@ -52,7 +52,7 @@ class BurstLog:
         if event == BurstEvent.MEANS:
             is_first = board not in self._means
             self._means[board].setdefault(number, (ms, counter))
-            return "answers from the classes' means" if is_first else None
+            return "answers from the class means" if is_first else None
         if event not in (BurstEvent.JOINED, BurstEvent.FINISHED, BurstEvent.ADOPTED):
             return None
         self.has_changed = True

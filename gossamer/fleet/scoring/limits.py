@@ -116,7 +116,7 @@ def _advice(best: int | None, own: float, outcomes: Sequence[Outcome], hours: fl
     )
     if longest_h >= _ENOUGH_H:
         return advice
-    doubt = "the traces are too short to support a rate"
+    doubt = "the traces are too short to estimate the rate"
     brief = f"{doubt} of false alarms; record 30 min without events per board"
     if LIMITS[best] >= own:
         return Detail(f"{advice}\n{doubt}; {more}", f"{advice}\n{brief}")

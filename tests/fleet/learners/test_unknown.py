@@ -92,7 +92,7 @@ def test_try_counts_what_the_application_sees_at_any_limit(
     assert loose["alarms"] >= 5 and loose["named"] == loose["events"] == 10
     assert sum(at >= 40 for at in reports) >= 15, "the untaught tone passes for a class"
     assert mentions(said, "never taught: board 1", "10 of 10 events") and "windows right" not in said
-    assert f"suggested: unknown_below = {limits['suggested']:.2f}" in said and "too short to support a rate" in said
+    assert f"suggested: unknown_below = {limits['suggested']:.2f}" in said and "to estimate the rate" in said
 
     assert main([*words, "--set", f"fleet.unknown_below={limits['suggested']}"]) == 0
     told, said = capfd.readouterr()

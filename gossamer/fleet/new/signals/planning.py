@@ -118,7 +118,7 @@ def make_plan(signals: Signals, request: Request) -> Plan:
         notes.append(f"no recording of {listed(untested)} is held out, so the scores say nothing about that")
     meaning = "events, such as gestures" if has_events else "lasting states"
     layout = "logs that are cut at their pauses" if cuts else signals.layout
-    taken = f"The files are taken for {counted(len(recordings), 'recording')} of {meaning}"
+    taken = f"The files are read as {counted(len(recordings), 'recording')} of {meaning}"
     origin = Detail(f"{taken} ({layout}).", f"{taken}.")
     sensor = Sensor.of([one for one in split.training if not (has_events and is_long_rest(one, rest, window))])
     report = origin, notes, warnings, len(still) == len(activity) and not cuts, [*logs, *cut_logs], request.spares
