@@ -14,7 +14,7 @@ import numpy as np
 
 from gossamer import models
 from gossamer.errors import ExperimentError, GossamerError, RunError
-from gossamer.experiment import DataSection, Experiment, OtherLoader, Tables
+from gossamer.experiment import DataSection, Experiment, ExperimentSection, OtherLoader, Tables
 from gossamer.experiment.public_rows import PRIVATE_OPTIONS
 from gossamer.experiment.trained_scaling import SUFFIX, TrainedScaling
 from gossamer.exporting.scaling import header_of
@@ -161,7 +161,8 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
 
 def _experiment_seed(tables: Tables) -> int | None:
     """Return the seed of a whole experiment, which may later start from the model and must not test on its samples."""
-    seed = _option(tables, "experiment", "seed")
+    if (seed := _option(tables, "experiment", "seed")) is None:
+        seed = ExperimentSection.model_fields["seed"].default
     return seed if type(seed) is int and 0 <= seed < 2**64 and _option(tables, "experiment", "nodes") else None
 
 

@@ -81,9 +81,14 @@ def test_unscaled_features_are_pointed_out(tmp_path: Path, capsys: pytest.Captur
         assert ("features reach 4e+03" in capsys.readouterr().err) == (scaling == "none")
 
 
-def test_an_experiment_keeps_its_test_samples() -> None:
-    path = EXAMPLES / "digits_cnn.toml"
+@pytest.mark.parametrize("seed", ["", "seed = 3\n"], ids=["default seed", "stated seed"])
+def test_an_experiment_keeps_its_test_samples(seed: str, tmp_path: Path) -> None:
+    text = (EXAMPLES / "digits_cnn.toml").read_text()
+    assert "seed" not in text
+    path = tmp_path / "digits.toml"
+    path.write_text(text.replace("[experiment]\n", f"[experiment]\n{seed}"))
     problem, job = data_problem(path, [], 7, Terminal()), prepare(load_experiment(path))
+    assert job.experiment.experiment.seed == (3 if seed else 1)
     assert sorted(map(bytes, problem.test.x)) == sorted(map(bytes, job.test_x))
     assert len(problem.train) + len(problem.validation) + len(problem.test) == 1797
     assert problem.split == "at random"
