@@ -64,6 +64,8 @@ def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], 
     for number, run in enumerate(runs):
         found = comparisons[number - 1] if number else None
         equal = f"{found.equal_rounds} of {found.rounds}" if found and found.rounds else "-"
+        if found and found.port and found.port.difference > 0:
+            equal += ", within the tolerance"
         rounds = run.progress("/")
         sent, seconds = f"{run.bytes_sent:,}", f"{run.info['seconds']:.1f}"
         rows.append([str(run.folder), place_text(run), rounds, equal, accuracy_text(run), sent, seconds])

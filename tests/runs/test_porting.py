@@ -144,6 +144,7 @@ def test_a_correct_port_agrees_without_running_the_draft(draft, port, monkeypatc
         assert 1e-8 < found.port.difference < 1e-6 and found.port.sensitive == 0
         assert mentions(str(comparisons), f"{port.folder} agrees with the draft {draft.folder}", "2e-06", "12 rounds")
         assert "except" not in str(comparisons) and "They agree" in comparisons._repr_html_()
+        assert "12 of 12, within the tolerance" in str(comparisons)
     assert not Path("mark").exists() and not (port.folder / "round_weights.f32").exists()
 
 
