@@ -52,7 +52,7 @@ def new(
         typer.Option(
             "--from",
             metavar="digits|csv|rules|sensor|words|camera|machine|meter|arduino",
-            help="The template. For experiments: a built-in data set (digits), your own table (csv) or your own"
+            help="The starter. For experiments: a built-in data set (digits), your own table (csv) or your own"
             " algorithm (rules). For fleets of boards that recognize knocks (sensor), spoken words (words),"
             " pictures (camera), a machine's vibration (machine) or the end of an appliance's run (meter). Or an"
             " Arduino sketch made from your tables, recordings or run (arduino).",
@@ -165,7 +165,7 @@ def new(
     ] = None,
     verbose: Verbose = False,
 ) -> None:
-    """Create a project folder from a template.
+    """Create a project folder from a starter.
 
     The command also prints what to run next.
     """

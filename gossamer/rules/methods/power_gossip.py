@@ -1,8 +1,4 @@
-"""PowerGossip (Vogels, Karimireddy and Jaggi, NeurIPS 2020, arXiv:2008.01425), with one power iteration per round.
-
-The iteration starts from a constant vector. Each layer takes two messages of up to `side` values: one value per row or
-column of its matrix, and its biases. Biases and batch normalizations are sent whole.
-"""
+"""PowerGossip (Vogels, Karimireddy and Jaggi, NeurIPS 2020, arXiv:2008.01425), with one power iteration per round."""
 
 import numpy as np
 

@@ -3,7 +3,6 @@ Optimization", 2019, arXiv:1910.14280.
 
 h' = h + top_k(x - h) if |x - h|^2 > trigger * rate^2, and x' = x + gamma * (W - I) h', with Metropolis weights W.
 h is what the neighbours know of a node's model x.
-
 Here the trigger is constant, and policy.bits selects the quantizer. With trigger = 0, this is CHOCO-SGD with top-k.
 """
 
