@@ -29,7 +29,7 @@ SKIPPED_ROUNDS = 5
 WORKER = """
 import sys, time
 from pathlib import Path
-from gossamer.preparing import prepare
+from {preparing} import prepare
 from gossamer.experiment import load_experiment
 from gossamer.link.routed_place import RoutedPlace
 from gossamer.twin_sim.host import HostPlace
@@ -64,7 +64,8 @@ def compare(older: Path, rounds: int, mtu_bytes: int) -> None:
         workers = {}
         for code in times_s:
             folder = stack.enter_context(tempfile.TemporaryDirectory())
-            words = [sys.executable, "-c", WORKER, str(older / STARTER), folder, *options]
+            preparing = "gossamer.preparing" if (code / "gossamer/preparing.py").exists() else "gossamer.models"
+            words = [sys.executable, "-c", WORKER.format(preparing=preparing), str(older / STARTER), folder, *options]
             worker = subprocess.Popen(words, cwd=code, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             workers[code] = stack.enter_context(worker)
         for number in range(SKIPPED_ROUNDS + rounds):

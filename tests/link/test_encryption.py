@@ -157,7 +157,7 @@ def test_the_same_listener_reads_everything_of_0_26(tmp_path, monkeypatch):
     with overheard(tmp_path) as (address, heard):
         program = f"""
 from pathlib import Path
-from gossamer.preparing import prepare
+from gossamer import models
 from gossamer.experiment import load_experiment
 from gossamer.link.mqtt import through_broker
 from gossamer.twin_sim.host import HostPlace
@@ -166,7 +166,7 @@ class Place(HostPlace):
     def carry(self, lines):
         return self._closing.enter_context(through_broker("{address}", lines, lines.waker(), 3, 1024, Path("log")))
 
-with Place(prepare(load_experiment(Path("small.toml"))), Path("run")) as place:
+with Place(models.prepare(load_experiment(Path("small.toml"))), Path("run")) as place:
     place.round(place.start(0))
 """
         run_released(RELEASE_0_26, program)

@@ -68,7 +68,7 @@ class Thresholds:
     def check_reference(self, folder: Path) -> None:
         """Refuse to compare the run in a folder with itself. Raises GossamerError."""
         if self.equal_to is not None and folder.resolve() == self.equal_to.folder.resolve():
-            what = f"{self.equal_to.folder} is the run that is being checked, so the check cannot fail"
+            what = f"{self.equal_to.folder} is this run itself, so the check cannot fail"
             raise GossamerError(what, "--equal-to", "name the folder of another run")
 
 

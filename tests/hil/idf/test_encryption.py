@@ -115,7 +115,7 @@ def test_a_coordinator_of_0_26_is_named_by_the_board_and_hears_of_it(mqtt_node, 
     with overheard(tmp_path) as (address, _), powered(tmp_path, [mqtt_node], job, address) as (board,):
         program = f"""
 from pathlib import Path
-from gossamer.util.broker import Address
+from gossamer._util.broker import Address
 from gossamer.errors import NodeLostError
 from gossamer.link.mqtt import open_carrier
 
