@@ -116,7 +116,7 @@ def test_a_client_that_takes_our_name(tmp_path: Path) -> None:
 def test_an_end_that_was_stopped_for_longer_than_the_broker_waits(tmp_path: Path) -> None:
     code = (
         "import sys; from gossamer.link import mqtt; from gossamer.util.broker import Address\n"
-        "from gossamer.link import _mqtt_client; _mqtt_client._KEEPALIVE_S = 1\n"
+        "from gossamer.link import mqtt_client; mqtt_client._KEEPALIVE_S = 1\n"
         "client = mqtt.Client(Address('127.0.0.1', int(sys.argv[1])), 'a', 'gateway', probe_bytes=9)\n"
         f"end = mqtt.End(client, 'out', 1, {KEY!r})\n"
         "end.send(0, [b'here'])\n"
