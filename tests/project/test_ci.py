@@ -450,9 +450,17 @@ def test_tests_in_real_time_start_after_the_steps_that_would_compete(stand_ins, 
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("step", "program"), [("types", ".venv/bin/mypy"), ("core", "scripts/check_core"), ("tf", ".venv-tf/bin/python")]
-)
+def test_the_type_checker_gets_its_share_of_the_time_and_ends_before_them(stand_ins: Path, tmp_path: Path) -> None:
+    slow = shutil.copytree(stand_ins, tmp_path / "slow")
+    (slow / ".venv/bin/mypy").write_text('#!/bin/sh\nsleep 2\ngrep -q realtime.xml "$CALLS" || echo early\nexit 1\n')
+    (slow / ".venv/bin/chrt").write_text('#!/bin/sh\necho "policy $1"\n')
+    with pytest.raises(AssertionError, match=r"(?s)=== step types\s+policy --batch.*\searly\s.*=== failed"):
+        calls_of("types realtime", slow, tmp_path / "clone")
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(("step", "program"), [("core", "scripts/check_core"), ("tf", ".venv-tf/bin/python")])
 def test_a_step_beside_them_takes_only_idle_time_and_can_fail_the_run(
     step: str, program: str, stand_ins: Path, tmp_path: Path
 ) -> None:
