@@ -150,7 +150,8 @@ OURS = ROTATION.Rules.read()
 EXPORTER = {"exporter", "exporter_on_chip"}
 NODE = {"layers", "node_on_chip", "training_on_chip"}
 FLEETS = {"fleet_programs"}
-FIRMWARE = {"firmware", *FLEETS}
+WHOLE_NODES = {"bench", "cluster_restarts", "array_rules"}
+FIRMWARE = {"firmware", *FLEETS, *WHOLE_NODES}
 # No other rotating test may depend on these: a change to them would not run it, and many releases change some of them.
 CHANGING = ("gossamer.fleet", "gossamer.extras", "models.files", "tests.fleet")
 
@@ -172,7 +173,13 @@ def files() -> set[str]:
         ("gossamer/native/_build.py", EXPORTER | NODE | FIRMWARE),
         ("firmware/node/base/gs_spec.h", EXPORTER | NODE | FIRMWARE),
         ("firmware/node/nn/gs_conv.c", NODE | FIRMWARE),
-        ("gossamer/toolchain/build.py", {"exporter_on_chip", "node_on_chip", "training_on_chip", *FLEETS}),
+        (
+            "gossamer/toolchain/build.py",
+            {"exporter_on_chip", "node_on_chip", "training_on_chip", *FLEETS, *WHOLE_NODES},
+        ),
+        ("hil/choosing.py", {"bench", *FLEETS}),
+        ("gossamer/link/mqtt.py", {"bench", "cluster_restarts", *FLEETS}),
+        ("gossamer/rules/arrays/reductions.py", {"array_rules"}),
         ("models/files/new.py", {"tensorflow"}),
         ("tests/api/test_framework_to_board.py", {"tensorflow"}),
         ("gossamer/extras/backbones/build.py", FLEETS),
