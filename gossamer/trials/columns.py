@@ -46,7 +46,7 @@ _SHARED: Final = (
     ),
 )
 
-# The first match counts, so the extra metrics come before METRIC.
+# The first match counts, and METRIC also matches a local score, so that comes first.
 EXPERIMENT_COLUMNS: Final = (
     *_SHARED,
     Column(
