@@ -1,6 +1,6 @@
 # Every command sets itself up: .venv is made and filled when it is missing or its requirements have changed.
 .DEFAULT_GOAL := help
-.PHONY: help try demo test test-long test-untimed test-realtime test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev
+.PHONY: help try demo test test-long test-untimed test-realtime test-release test-release-untimed test-release-realtime test-all test-tf test-esphome lint types generated docs format bench soak clean setup setup-dev setup-toolchain
 .NOTPARALLEL:
 
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -13,21 +13,17 @@ PYTEST_OPTIONS ?= -q -rfEs -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 TF_SEED ?= $(shell date +%Y%m%d)
 TF_MODELS ?= 30
 TF_TESTS = tests/models/test_keras_files.py tests/models/test_taken_keras.py tests/models/test_zoo.py::test_train_quantize_export tests/api/test_framework_to_board.py::test_keras
-# SHARE=3/10 runs the third tenth of the exhaustive cases, and PART=1/2 the first half of the files.
 # REPORTS names a folder for JUnit files, and EXCEPT_PASSED such a file whose passed tests `make test` leaves out.
-# ROTATED_OUT names a list of the files whose long tests are left out (.ci/rotation.toml).
-# ONLY='tests/fleet tests/docs' limits `make test-long` to these folders.
-SHARE ?= 1/1
+# ONLY='tests/fleet tests/docs' limits the long tests to these folders, and PART=1/2 to the first half of their files.
 PART ?= 1/1
 ONLY =
-ROTATION = --share=$(SHARE) $(if $(ROTATED_OUT),--rotated-out=$(ROTATED_OUT))
-# pytest exits with 5 if it finds no test, and a folder need not have both kinds of long ones.
-CHOSEN = $(if $(ONLY),$(ONLY) || [ $$? = 5 ])
+# pytest exits with 5 if it finds no test, and a folder need not have every kind of long ones.
+CHOSEN = --part=$(PART) </dev/null $(if $(ONLY),$(ONLY) || [ $$? = 5 ])
 pytest = -m pytest $(PYTEST_OPTIONS) $(if $(REPORTS),--junitxml=$(REPORTS)/$(1).xml)
 
 help: ## Print what there is to make
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name what; do \
-		printf 'make %-10s %s\n' "$$name" "$$what"; done
+		printf 'make %-12s %s\n' "$$name" "$$what"; done
 
 # As on the documentation site, the starter gets a lamp, and a command that boards do not know until one is taught.
 TOUR = --set 'fleet.actions=[{ pin = 4, on = "lights on", off = "lights off" }]' --set 'fleet.say={ abracadabra = [] }' \
@@ -44,17 +40,24 @@ demo: setup ## Take one experiment from a simulation to emulated chips, int8 C a
 test: setup-dev ## Run the quick tests
 	python $(call pytest,quick) --quick $(if $(EXCEPT_PASSED),--except-passed=$(EXCEPT_PASSED)) </dev/null
 
-test-long: test-untimed test-realtime ## Run the others: sanitizers, emulators, containers, brokers, exhaustive ones
+test-long: test-untimed test-realtime ## Run the long tests of every change: sanitizers, emulators, containers, brokers
 
-test-untimed: setup-dev # of test-long
-	-gossamer toolchain install </dev/null
-	python $(call pytest,long) -m '(long or slow) and not realtime' $(ROTATION) --part=$(PART) </dev/null $(CHOSEN)
+test-release: test-release-untimed test-release-realtime ## Run those of a release: exhaustive cases, other compilers, ESPHome
 
-test-realtime: setup-dev # of test-long; these need a machine that does nothing else
-	-gossamer toolchain install </dev/null
-	python $(call pytest,realtime) -m '(long or slow) and realtime' $(ROTATION) </dev/null $(CHOSEN)
+test-all: test test-long test-release ## Run all three
 
-test-all: test test-long ## Run both
+test-untimed: setup-toolchain
+	python $(call pytest,long) -m 'long and not release and not realtime' $(CHOSEN)
+
+test-release-untimed: setup-toolchain
+	python $(call pytest,release-long) -m 'release and not realtime' $(CHOSEN)
+
+# These need a machine that does nothing else.
+test-realtime: setup-toolchain
+	python $(call pytest,realtime) -m 'long and not release and realtime' $(CHOSEN)
+
+test-release-realtime: setup-toolchain
+	python $(call pytest,release-realtime) -m 'release and realtime' $(CHOSEN)
 
 test-tf: ## Test what needs TensorFlow (2 GB in .venv-tf): train, quantize, and compare freshly converted models
 	@scripts/setup tf
@@ -122,3 +125,6 @@ setup:
 
 setup-dev:
 	@scripts/setup dev
+
+setup-toolchain: setup-dev
+	-gossamer toolchain install </dev/null

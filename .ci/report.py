@@ -31,7 +31,6 @@ class Case:
     duration_s: float
     cpu_s: float  # with fixtures and child processes; tests/conftest.py measures it
     skip: str | None  # its message
-    is_rotated_out: bool  # Most long cases of its file were left out.
 
 
 @dataclass(frozen=True)
@@ -68,8 +67,7 @@ def read_cases(path: Path) -> Iterator[Case]:
             message = skipped.get("message", "") if module else re.sub(r".*?Skipped: |..$", "", skipped.text or "")
         measured = case.find("properties/property[@name='cpu_s']")
         cpu_s = 0.0 if measured is None else float(measured.get("value", 0))
-        is_rotated_out = case.find("properties/property[@name='rotated_out']") is not None
-        yield Case(report, name, float(case.get("time", 0)), cpu_s, message, is_rotated_out)
+        yield Case(report, name, float(case.get("time", 0)), cpu_s, message)
 
 
 def print_durations(cases: Sequence[Case], table: Path) -> None:
@@ -86,7 +84,7 @@ def print_costliest(title: str, cases: Sequence[Case], group_of: Callable[[Case]
     """Add up the times of each group of cases within a report, and print the groups that took the most CPU time."""
     groups: defaultdict[str, list[Case]] = defaultdict(list)
     for case in cases:
-        groups[f"{case.report:8} {group_of(case)}".rstrip()].append(case)
+        groups[f"{case.report:16} {group_of(case)}".rstrip()].append(case)
     sums = [
         (sum(case.cpu_s for case in members), sum(case.duration_s for case in members), name)
         for name, members in groups.items()
@@ -102,7 +100,7 @@ def print_steps(folder: Path) -> bool:
     rows = [line.split() for line in (folder / "steps.txt").read_text("utf-8").splitlines()]
     for name, code, wall_s, user_s, system_s in rows:
         outcome = "ok" if code == "0" else f"FAILED, see {folder / name}.log"
-        print(f"{name.replace('_', ' '):20} {wall_s:>5} s, CPU {int(user_s) + int(system_s):5} s  {outcome}")
+        print(f"{name.replace('_', ' '):22} {wall_s:>5} s, CPU {int(user_s) + int(system_s):5} s  {outcome}")
     return all(code == "0" for _, code, *_ in rows)
 
 

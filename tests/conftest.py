@@ -42,8 +42,8 @@ if "PYTEST_XDIST_WORKER" in os.environ:
     os.environ.setdefault("OMP_WAIT_POLICY", "passive")
     os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
 
-# Zig compiles its run-time library into its cache, and would do so again for each test that has a cache of its own.
 os.environ.pop("GITHUB_STEP_SUMMARY", None)  # The commands under test would write into our own job's summary.
+# Zig compiles its run-time library into its cache, and would do so again for each test that has a cache of its own.
 os.environ.setdefault("ZIG_GLOBAL_CACHE_DIR", str(cache_folder().with_name("zig")))
 
 # Typer evaluates the annotations of all commands in each call of `main`, which takes longer than most tests.
@@ -88,6 +88,20 @@ REALTIME_FILES: Final = {
     }.items()
     for name in names
 }
+# The long tests of these files get the marker release, as all slow cases do. `.ci/run release` runs them.
+RELEASE_FILES: Final = (
+    "tests/esphome/test_*.py",
+    # Other compilers, and the sizes of programs
+    "tests/arduino/test_riscv.py",
+    "tests/arduino/test_sketch_size.py",
+    "tests/fleet/esp_idf/test_program_size.py",
+    "tests/node/test_translation_units.py",
+    # The frozen parts
+    "tests/speech/test_*.py",
+    "tests/forests/test_*.py",
+    "tests/emu/test_forests.py",
+    "tests/emu/test_renode.py",
+)
 _ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow)\b", re.MULTILINE)
 _TIMES: Final = Path(__file__).with_name("times.tsv")  # .ci/times.py writes it.
 _EARLY_S: Final = 30  # Files that take longer start first.
@@ -99,9 +113,7 @@ _INTERRUPT_AGAIN_S: Final = 30  # A test that has exceeded its limit may hang ag
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--quick", action="store_true", help="run only the tests that are neither long nor slow")
     parser.addoption("--except-passed", type=Path, metavar="XML", help="leave out what passed in this JUnit file")
-    parser.addoption("--share", default="1/1", metavar="K/N", help="of the slow cases, run the K-th of N shares")
     parser.addoption("--part", default="1/1", metavar="K/N", help="of the test files, run the K-th of N parts")
-    parser.addoption("--rotated-out", type=Path, metavar="LIST", help="leave out the long tests of the listed files")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -111,18 +123,17 @@ def pytest_configure(config: pytest.Config) -> None:
         list_ports.comports = lambda include_links=False: []
     if config.option.quick:
         config.option.markexpr = "not long and not slow"
-    _fraction(config, "--share")
-    _fraction(config, "--part")
+    _chosen_part(config)
     if os.environ.get("DEPRECATIONS") != "error":
         for rule in DEPRECATIONS:
             config.addinivalue_line("filterwarnings", rule)
 
 
-def _fraction(config: pytest.Config, option: str) -> tuple[int, int]:
-    given = config.getoption(option)
+def _chosen_part(config: pytest.Config) -> tuple[int, int]:
+    given = config.option.part
     found = re.fullmatch(r"(\d+)/(\d+)", given)
     if not found or not 1 <= int(found[1]) <= int(found[2]):
-        raise pytest.UsageError(f"{option} {given}: give K/N with K from 1 to N, such as 3/10")
+        raise pytest.UsageError(f"--part {given}: give K/N with K from 1 to N, such as 2/3")
     return int(found[1]), int(found[2])
 
 
@@ -144,7 +155,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
         return None
     if config.option.quick:
         return bool(_ALL_LONG.search(collection_path.read_text("utf-8"))) or None
-    if config.option.markexpr == "(long or slow) and realtime" and not any(map(collection_path.match, REALTIME_FILES)):
+    if config.option.markexpr.endswith("release and realtime") and not any(map(collection_path.match, REALTIME_FILES)):
         return "realtime" not in collection_path.read_text("utf-8") or None
     return None
 
@@ -164,21 +175,19 @@ def pytest_make_collect_report(
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if "PYTEST_XDIST_WORKER" in os.environ:
         # Workers must agree on the order. If a long file came last, all would wait for one worker.
-        durations_s = {} if config.option.quick else _longest_files()
+        durations_s = {} if config.option.quick else _longest_files(config.option.markexpr.startswith("release"))
         items.sort(key=lambda item: (-durations_s.get(_file_of(item), 0), item.path))
     cases = defaultdict(list)
     for item in items:
         cases[item.nodeid.partition("[")[0]].append(item)
         if _file_of(item) in REALTIME_FILES:
             item.add_marker("realtime")
-    others = _of_other_parts(items, *_fraction(config, "--part"))
-    for name, of_test in cases.items():
+    for of_test in cases.values():
         for place, item in enumerate(of_test):  # long(after=2) and slow(after=2) leave the first two cases unmarked
             item.own_markers = [mark for mark in item.own_markers if place >= mark.kwargs.get("after", 0)]
-        slow = [item for item in of_test if item.get_closest_marker("slow")]
-        others |= _of_other_shares(name, slow, *_fraction(config, "--share"))
-    if config.option.rotated_out:
-        others |= _rotate_out(items, set(config.option.rotated_out.read_text("utf-8").split()))
+            if item.get_closest_marker("slow") or (item.get_closest_marker("long") and _is_for_releases(item.path)):
+                item.add_marker("release")
+    others = _of_other_parts(items, *_chosen_part(config))
     if config.option.except_passed:
         others |= _passed_in(config.option.except_passed, items)
     config.hook.pytest_deselected(items=list(others))
@@ -189,42 +198,17 @@ def _file_of(item: pytest.Item) -> str:
     return item.nodeid.partition("::")[0]
 
 
-def _longest_files() -> dict[str, float]:
+@cache
+def _is_for_releases(path: Path) -> bool:
+    return any(map(path.match, RELEASE_FILES))
+
+
+def _longest_files(is_release: bool) -> dict[str, float]:
     """Return the recorded duration of each file that should start early. Rows that cannot be read are ignored."""
     table = _TIMES.read_text("utf-8") if _TIMES.exists() else ""
-    rows = re.findall(r"^(\S+)\t(?:long|realtime)\t\S+\t(\d+\.\d)$", table, re.MULTILINE)
+    steps = "release" if is_release else "long|realtime"
+    rows = re.findall(rf"^(\S+)\t(?:{steps})\t\S+\t(\d+\.\d)$", table, re.MULTILINE)
     return {file: float(duration_s) for file, duration_s in rows if float(duration_s) > _EARLY_S}
-
-
-def _rotate_out(items: list[pytest.Item], files: set[str]) -> set[pytest.Item]:
-    """Return the long cases of some files, except the first of a file that has no quick test.
-
-    Slow cases keep their shares, since they would never run if they also had to wait for their file's turn.
-    """
-    by_file = defaultdict(list)
-    for item in items:
-        if _file_of(item) in files:
-            item.user_properties.append(("rotated_out", True))
-            if not item.get_closest_marker("slow"):
-                by_file[item.path].append(item)
-    left_out = set()
-    for cases in by_file.values():
-        long = [item for item in cases if item.get_closest_marker("long")]
-        left_out.update(long[1:] if long == cases else long)
-    return left_out
-
-
-def _of_other_shares(name: str, cases: list[pytest.Item], share: int, shares: int) -> set[pytest.Item]:
-    """Deal a test's cases evenly into shares, in an order that depends only on their names.
-
-    The cases of all tests with the same `slow(group=NAME)` get one share, so that only it builds their fixture.
-    """
-    shuffled = sorted(cases, key=lambda item: zlib.crc32(item.nodeid.encode()))
-    places = {item: place for place, item in enumerate(shuffled, zlib.crc32(name.encode()))}
-    for item in cases:
-        if group := item.get_closest_marker("slow").kwargs.get("group"):
-            places[item] = zlib.crc32(group.encode())
-    return {item for item, place in places.items() if place % shares != share - 1}
 
 
 def _of_other_parts(items: list[pytest.Item], part: int, parts: int) -> set[pytest.Item]:

@@ -51,7 +51,6 @@ def test_training_that_outgrows_internal_ram_is_also_timed_in_psram(capsys: pyte
     assert psram_ms > float(lines[1].split()[-1]) + fetching_ms
 
 
-# It comes last, because a file's first test also runs while the file is rotated out.
 @pytest.mark.slow(after=1)
 @pytest.mark.parametrize("flags", [toolchain.WIDE_LOADS, TUNED], ids=["wide loads", "plain loads"])
 @pytest.mark.usefixtures("chain")

@@ -16,7 +16,7 @@ from gossamer.fleet.config.backbone_file import read_backbone
 from gossamer.util.files import bundled
 from tests.messages import mentions
 
-pytestmark = pytest.mark.slow(group="speech training")
+pytestmark = pytest.mark.slow
 TONES_HZ = dict(zip("abcdef", (300, 600, 1000, 1500, 2200, 3000), strict=True))
 WORDS = ("abc", "fed", "cafe", "bad", "dace", "ebf")
 

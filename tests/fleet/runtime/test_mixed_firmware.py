@@ -289,7 +289,7 @@ def test_examples_of_older_firmware_survive_damage_and_end_with_each_sample_once
     [
         BEFORE_CHECKSUMS,
         *(
-            pytest.param(older, marks=pytest.mark.slow(group=older))
+            pytest.param(older, marks=pytest.mark.slow)
             for older in ("18049c45", "d5b42ebf", "3e352fd4", "cc8d4d27", "91e00c30", BEFORE_BURSTS, "b40e1d6f")
         ),
     ],
