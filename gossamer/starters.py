@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from gossamer.errors import RunError, describe_ending
+from gossamer.errors import RunError
 from gossamer.fleet.new.boards import choose_boards, write_boards
 from gossamer.fleet.new.tables import BoardTables, example_tables, write_tables
 from gossamer.runs.workflow import write_ci
 from gossamer.system import IS_WINDOWS, quoted, system
+from gossamer.util.children import PythonChild
 from gossamer.util.files import bundled
 from gossamer.util.suggestions import did_you_mean, joined_advice, similar_names
 from gossamer.util.whole_folder import copy_files, entries, whole_folder
@@ -163,8 +163,9 @@ def drafting(
         else:
             write_ci(draft, start.file, start.thresholds and f"{start.thresholds} {_STRAIN_THRESHOLDS}")
         for program in filter(None, (start.prepares, start.makes)):
-            if status := subprocess.run([sys.executable, draft / program], stdout=subprocess.DEVNULL).returncode:
-                raise RunError(describe_ending(status), str(draft / program), "fix the cause, and repeat the command")
+            with closing(PythonChild(draft / program, stdout=subprocess.DEVNULL)) as child:
+                if child.wait():
+                    raise RunError(child.ending(), str(draft / program), "fix the cause, and repeat the command")
         yield file
 
 

@@ -10,6 +10,7 @@ from gossamer.hil.bench import VENDORS, Port
 from gossamer.hil.devices import usb_ids
 from gossamer.hil.stream import in_use, user_of
 from gossamer.toolchain import EsptoolError
+from gossamer.toolchain.esptool_process import CRASH_HINT, CRASHED
 from gossamer.util.installing import install_extra
 
 
@@ -34,6 +35,7 @@ _GONE: Final = _Sign(
 # The first that fits tells; esptool's words stand ahead of the board's, which are those of the chip's ROM.
 # Boot codes: ESP32-S3 Technical Reference Manual, "Chip Boot Control".
 _SIGNS: Final = (
+    _Sign(CRASHED, "{error}", CRASH_HINT),
     _Sign("not installed", "{error}", "{install}"),
     _Sign("it is an ", "{error}", "that chip is not supported; use an ESP32-S3"),
     _Sign("has taken its place", "{error}", "leave the cables as they are"),
@@ -83,6 +85,7 @@ _SEEN_MAX: Final = 160  # characters of what was seen, in the error
 # Repeating a request changes none of these. A request that was ended on purpose also "took more than" its time.
 _FINAL: Final = re.compile(
     "(?i)not installed|has taken its place|permission|inappropriate ioctl|busy|exclusively lock|took more than"
+    f"|{CRASHED}"
 )
 _REFUSAL: Final = re.compile("(?i)it is an |force argument|will not fit|secure download mode")
 # ESP-IDF's TinyUSB component sets one of the low six bits for each class of device. A serial port alone is 0x4001.

@@ -12,8 +12,6 @@ import json
 import os
 import platform
 import signal
-import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Sequence
@@ -27,6 +25,7 @@ from numpy.typing import NDArray
 
 from gossamer.errors import GossamerError, need_linux
 from gossamer.system import IS_LINUX, IS_WINDOWS
+from gossamer.util.children import PythonChild
 from gossamer.util.installing import install_extra
 
 Array = NDArray[Any]
@@ -130,7 +129,7 @@ def _run_child(folder: Path, numbers: range, layers: bool, timeout_s: float) -> 
 class _Server:
     """Keep a process that forks for each request: importing tflite-micro takes longer than running most models."""
 
-    _process: subprocess.Popen[bytes] | None
+    _process: PythonChild | None
 
     def __init__(self) -> None:
         self._forget()
@@ -143,24 +142,21 @@ class _Server:
         with self._lock:
             if self._process is None or self._process.poll() is not None:
                 self._stop()
-                # -P: the modules beside the script are no modules of the standard library.
-                command = [sys.executable, "-P", str(_CHILD)]
-                self._process = subprocess.Popen(command, bufsize=0, stdin=PIPE, stdout=PIPE, stderr=PIPE)
-            assert self._process.stdin and self._process.stdout and self._process.stderr
+                self._process = PythonChild(_CHILD, bufsize=0, stdin=PIPE, stdout=PIPE)
+            assert self._process.stdin and self._process.stdout
             try:
                 with contextlib.suppress(BrokenPipeError):
                     self._process.stdin.write(json.dumps(request).encode() + b"\n")
                 if line := self._process.stdout.readline():
                     return int(line)
-                raise GossamerError(f"the process of tflite-micro failed: {_last_line(self._process.stderr.read())}")
+                raise GossamerError(f"the process of tflite-micro {self._process.ending()}")
             except BaseException:  # after an interrupt, its answer would be taken for that of the next request
                 self._stop()
                 raise
 
     def _stop(self) -> None:
         if self._process is not None:
-            with self._process as process:
-                process.kill()
+            self._process.close()
         self._process = None
 
     def _forget(self) -> None:

@@ -6,17 +6,17 @@ import importlib.util
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 from types import TracebackType
-from typing import Final, Self
+from typing import Any, Final, Self
 
 from gossamer.errors import RunError, need_linux
 from gossamer.link.ports import free_port, listens
 from gossamer.link.processes import die_with
 from gossamer.util.broker import Address
+from gossamer.util.children import PythonChild
 from gossamer.util.installing import install_extra
 
 _START_TIMEOUT_S: Final = 30.0
@@ -86,19 +86,12 @@ class LocalBroker:
 
     def _run(self, port: int) -> subprocess.Popen[bytes]:
         mosquitto = require_broker()
-        if mosquitto is not None:
-            command = [mosquitto, "-c", str(self._mosquitto_file(port))]
-        else:
-            command = [sys.executable, "-m", "gossamer.link.embedded_broker", str(port)]
         with self._log.open("ab") as log:
-            return subprocess.Popen(
-                command,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                preexec_fn=die_with(os.getpid()),
-            )
+            options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
+            options |= {"start_new_session": True, "preexec_fn": die_with(os.getpid())}
+            if mosquitto is None:
+                return PythonChild(Path(__file__).with_name("embedded_broker.py"), str(port), **options)
+            return subprocess.Popen([mosquitto, "-c", str(self._mosquitto_file(port))], text=False, **options)
 
     def _mosquitto_file(self, port: int) -> Path:
         path = Path(self._folder.name) / "mosquitto.conf"

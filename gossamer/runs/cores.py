@@ -17,6 +17,7 @@ from typing import Any, Final, Protocol
 
 from gossamer.errors import RunError
 from gossamer.system import IS_WINDOWS, WAIT_S, system
+from gossamer.util.children import begin_worker, starting_workers
 
 _WINDOWS_JOBS_MAX: Final = 61  # that ProcessPoolExecutor takes there
 
@@ -36,7 +37,8 @@ def on_cores(jobs: int) -> Iterator[Workers]:
     with shared_folder() as (folder, lease):
         jobs = min(jobs, _WINDOWS_JOBS_MAX) if IS_WINDOWS else jobs
         context = multiprocessing.get_context("spawn")
-        pool = ProcessPoolExecutor(jobs, mp_context=context, initializer=_begin_worker, initargs=(folder, lease))
+        with starting_workers():  # Its queues start the resource tracker.
+            pool = ProcessPoolExecutor(jobs, mp_context=context, initializer=_begin_worker, initargs=(folder, lease))
         try:
             yield _Cores(pool)
         except BaseException:  # what still runs is of no use: its results would not be kept
@@ -54,7 +56,7 @@ class _Cores:
         self._pool = pool
 
     def map[T](self, function: Callable[..., T], calls: Sequence[tuple[Any, ...]]) -> Iterator[tuple[int, T]]:
-        with system.interrupts_held():  # workers start here, and inherit that; an interrupt is the parent's
+        with system.interrupts_held(), starting_workers():  # Workers start here. An interrupt is the parent's.
             numbers: dict[Future[T], int] = {self._pool.submit(function, *call): i for i, call in enumerate(calls)}
         ended: SimpleQueue[Future[T]] = SimpleQueue()
         for future in numbers:
@@ -82,6 +84,7 @@ def shared_folder() -> Iterator[tuple[str, Connection]]:
 
 def _begin_worker(folder: str, lease: Connection) -> None:
     """Keep this worker's temporary files in its parent's folder, and end it when the parent has ended."""
+    begin_worker()
     tempfile.tempdir = folder
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 

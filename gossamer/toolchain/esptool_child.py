@@ -1,4 +1,4 @@
-"""Do with esptool what the request on standard input says: `python -m gossamer.toolchain.esptool_child`.
+"""Serve requests to esptool, one per line of standard input, until one fails. `esptool_process` starts this script.
 
 A process of its own, as esptool logs through one logger for all, may hang with its port, and has another licence. Each
 line of output is a JSON object: `say`, `done`/`total` (bytes of flash), `chip`/`mac`, `baud` (before it changes),
@@ -177,11 +177,12 @@ def restart(request: dict[str, Any]) -> None:
 
 
 def main() -> int:
-    """Do one request; return the exit status."""
-    request = json.load(sys.stdin)
+    """Serve requests, and return the exit status."""
     try:
         from esptool.logger import TemplateLogger, log
-    except ImportError:
+    except ModuleNotFoundError as error:
+        if error.name not in ("esptool", "esptool.logger"):
+            raise
         tell(error="esptool 5 is not installed")
         return 1
 
@@ -208,13 +209,14 @@ def main() -> int:
         def set_verbosity(self, verbosity: str) -> None: ...
 
     log.set_logger(Lines())
-    try:
-        works = {work.__name__: work for work in (image, merge, flash, in_order, memory, survey, chip, restart)}
-        works[request["do"]](request)
-    except Exception as error:  # esptool's own kinds differ by version
-        tell(error=str(error) or type(error).__name__)
-        return 1
-    tell(ok=True)
+    works = {work.__name__: work for work in (image, merge, flash, in_order, memory, survey, chip, restart)}
+    for request in map(json.loads, sys.stdin):
+        try:
+            works[request["do"]](request)
+        except Exception as error:  # esptool's own kinds differ by version
+            tell(error=str(error) or type(error).__name__)
+            return 1
+        tell(ok=True)
     return 0
 
 

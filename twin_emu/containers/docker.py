@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from gossamer.errors import RunError
 from gossamer.twin_emu.machines.boot import RUN_FOLDER
+from gossamer.util.children import PythonChild
 from gossamer.util.installing import install_extra
 
 OWNER_LABEL: Final = "gossamer.owner"
@@ -140,8 +141,9 @@ class Guard:
     """Have another process sweep when this one ends without having dismissed it, even by SIGKILL."""
 
     def __init__(self) -> None:
-        self._process = subprocess.Popen(
-            [sys.executable, "-c", _GUARD],
+        self._process = PythonChild(
+            "-c",
+            _GUARD,
             stdin=subprocess.PIPE,  # which the kernel closes, however we end
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -151,8 +153,7 @@ class Guard:
 
     def dismiss(self) -> None:
         """Call it off: nothing is left to end."""
-        self._process.kill()
-        self._process.communicate()
+        self._process.close()
 
 
 def sweep_late() -> None:

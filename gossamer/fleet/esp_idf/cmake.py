@@ -37,7 +37,7 @@ def link_project(fleet_file: Path, out: Path | None = None) -> None:
     start = "" if Path(inside).is_absolute() else "${CMAKE_CURRENT_LIST_DIR}/"
     lines = [
         "# Where Gossamer is on this machine. `gossamer fleet flash` writes this file again, so do not commit it.",
-        f'set(GOSSAMER_COMMAND "{_escaped(Path(sys.executable).as_posix())}" -m gossamer.cli)',
+        f'set(GOSSAMER_COMMAND "{_escaped(Path(sys.executable).as_posix())}" -P -m gossamer.cli)',
         f'set(GOSSAMER_FLEET_FILE "${{CMAKE_CURRENT_LIST_DIR}}/{_escaped(fleet_file.name)}")',
         f'set(GOSSAMER_OUT "{start}{_escaped(inside)}")',
         f'include("{_escaped(FIRMWARE.as_posix())}/port/esp_idf/fleet.cmake")',
