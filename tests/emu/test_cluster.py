@@ -43,8 +43,6 @@ from tests.conformance.random_experiments import RULES
 from tests.link.encrypted import record
 from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
 
-pytestmark = pytest.mark.long
-
 EXAMPLE = Path(__file__).parents[2] / "examples" / "digits_gist.toml"
 KINDS = {"compose": "compose.yaml", "swarm": "stack.yaml", "kubernetes": "cluster.yaml"}
 ROUNDS = 12
@@ -68,6 +66,7 @@ def part(folder: Path, name: str, *words: str) -> Iterator[subprocess.Popen[byte
         process.wait()
 
 
+@pytest.mark.long
 @needs_mosquitto
 @pytest.mark.usefixtures("chain")
 @pytest.mark.slow(after=1)
@@ -142,6 +141,7 @@ def rounds(folder: Path) -> int:
     return len(rows.read_bytes().splitlines()) // 5 if rows.exists() else 0
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("chain")
 def test_an_emulator_that_fails_ends_its_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gossamer.twin_emu.machines.boot.MACHINE", ("-M", "no-such-board"))
@@ -241,6 +241,7 @@ def test_what_a_remote_run_needs(sets: list[str], says: str, capsys: pytest.Capt
     assert says in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_faults_that_cannot_be_done_from_here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
     (tmp_path / "key").write_text(KEY.hex())
     monkeypatch.setenv(KEY_FILE_VARIABLE, str(tmp_path / "key"))
@@ -286,6 +287,7 @@ def test_every_node_is_in_it_once(written: tuple[str, Path]) -> None:
         assert args[args.index("--node") + 1] == "$(JOB_COMPLETION_INDEX)"
 
 
+@pytest.mark.long
 def test_the_image_has_the_code_but_not_the_folder_of_the_studies_data(tmp_path: Path) -> None:
     manifest.write(load_experiment(EXAMPLE, SMALL), "compose", tmp_path / "cluster", "example/gossamer:1")
     with tarfile.open(tmp_path / "cluster" / "code.tar.gz") as archive:
@@ -298,6 +300,7 @@ def test_the_image_has_the_code_but_not_the_folder_of_the_studies_data(tmp_path:
     assert not [name for name in names if name.startswith("gossamer/studies/")]
 
 
+@pytest.mark.long
 def test_the_key_is_in_files_of_ours_alone_and_none_of_them_is_for_git(written: tuple[str, Path]) -> None:
     kind, folder = written
     key = (folder / "run.key").read_bytes().strip()
@@ -311,6 +314,7 @@ def test_the_key_is_in_files_of_ours_alone_and_none_of_them_is_for_git(written: 
     assert "experiment.toml" in taken and not private & set(taken)
 
 
+@pytest.mark.long(after=1)
 def test_the_experiment_in_it_can_be_run(written: tuple[str, Path]) -> None:
     kind, folder = written
     experiment = load_experiment(folder / "experiment.toml")
@@ -339,6 +343,7 @@ def test_the_users_own_files_travel_along(tmp_path: Path) -> None:
     assert "COPY data /etc/gossamer/data\n" in dockerfile  # beside the experiment, as here
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("kind", KINDS)
 def test_an_authors_rules_travel_along(kind: str, tmp_path: Path) -> None:
     """From two files of one name."""
@@ -384,6 +389,7 @@ def test_a_folder_that_is_there_is_left_alone(tmp_path: Path) -> None:
     assert list((tmp_path / "mine").iterdir()) == []
 
 
+@pytest.mark.long
 def test_a_changed_experiment_has_a_record_beside_the_old_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sets = [*SETS, "--set", "experiment.rounds=1"]
     assert main(["run", str(EXAMPLE), "--on", "sim", "--out", str(tmp_path / "run"), *sets]) == 0
@@ -400,6 +406,7 @@ def test_a_changed_experiment_has_a_record_beside_the_old_one(tmp_path: Path, mo
     assert asked == [("run", True), ("run-2", False)]
 
 
+@pytest.mark.long
 def test_an_image_of_another_version_is_told(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -421,6 +428,7 @@ def services(folder: Path) -> list[dict[str, Any]]:
     return list(documents("compose", folder)[0]["services"].values())
 
 
+@pytest.mark.long
 def test_names_with_spaces_are_quoted_in_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     folder = tmp_path / "my cluster; true"
     assert main(["emu", "manifest", str(EXAMPLE), "compose", "-o", str(folder), *SETS]) == 0
@@ -429,6 +437,7 @@ def test_names_with_spaces_are_quoted_in_the_commands(tmp_path: Path, capsys: py
     assert str(folder / "compose.yaml") in shlex.split(next(line for line in said if line.startswith("run:")))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("written", sorted(set(KINDS) - {"kubernetes"}), indirect=True)
 def test_docker_accepts_it(written: tuple[str, Path]) -> None:
     kind, folder = written

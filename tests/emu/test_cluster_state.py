@@ -32,8 +32,6 @@ from tests.link.test_mqtt import mosquitto, needs_mosquitto, until
 from tests.messages import mentions
 from tests.new.workflows import change
 
-pytestmark = pytest.mark.long
-
 SMALL = [
     "experiment.nodes=2",
     "experiment.rounds=2",
@@ -50,6 +48,7 @@ def write(folder, *words, kind="compose"):
     return main(["emu", "manifest", str(STARTER), kind, "-o", str(folder), *SETS, *words])
 
 
+@pytest.mark.long
 @needs_mosquitto
 @pytest.mark.realtime
 @pytest.mark.usefixtures("chain")
@@ -109,6 +108,7 @@ def test_a_container_that_cannot_start_reports_that_for_each_of_its_nodes(tmp_pa
     assert len(said) == 1 and mentions(said, "cannot start again", "node 1", "absent.py")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("option", "words"),
     [
@@ -122,6 +122,7 @@ def test_no_files_are_written_for_what_the_nodes_cannot_run(tmp_path, capsys, op
     assert not (tmp_path / "cluster").exists()
 
 
+@pytest.mark.long
 def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, monkeypatch, capsys):
     rule = shutil.copy(STARTER.parents[1] / "rules/few_peers.py", tmp_path)
     folder = tmp_path / "cluster"
@@ -153,6 +154,7 @@ def test_the_image_must_have_the_code_and_the_files_of_the_manifest(tmp_path, mo
     assert "another experiment" in refusal(code)
 
 
+@pytest.mark.long
 def test_each_cluster_gets_its_own_image_by_default(tmp_path, capsys):
     def image_of(name, *words):
         folder = tmp_path / name
@@ -172,6 +174,7 @@ def test_each_cluster_gets_its_own_image_by_default(tmp_path, capsys):
     assert image_of("given", "--image=example/job:7") == "example/job:7"
 
 
+@pytest.mark.long
 def test_compose_restarts_nothing_for_ever_and_says_how_to_remove_everything(tmp_path, capsys):
     assert write(tmp_path / "cluster", "--image", "gossamer:job-7") == 0
     said, text = capsys.readouterr(), (tmp_path / "cluster/compose.yaml").read_text()
@@ -180,6 +183,7 @@ def test_compose_restarts_nothing_for_ever_and_says_how_to_remove_everything(tmp
     assert restarts == {"coordinator": None} | dict.fromkeys(("broker", "gateway", "node0", "node1"), "on-failure:20")
 
 
+@pytest.mark.long
 def test_an_older_run_names_the_newest_and_other_code_gets_its_own(tmp_path, capsys):
     first, second = tmp_path / "run", tmp_path / "run-2"
     assert main(["run", str(STARTER), *SETS, "--engine", "numpy", "--out", str(first)]) == 0
