@@ -7,6 +7,9 @@ export PATH := $(CURDIR)/.venv/bin:$(PATH)
 # Container images often set this; each of the hundreds of Python processes that the tests start would then compile all modules.
 unexport PYTHONDONTWRITEBYTECODE
 FIRMWARE_C = $(shell find firmware -name '*.[ch]' -o -name '*.cpp')
+# Neither checker follows a link that it finds in a folder, so the linked folders are named.
+TYPED = gossamer $(addprefix gossamer/,codegen hil models twin_emu twin_sim) $(addprefix scripts/,check_extras.py check_packages.py demo.py install.py)
+ESPHOME = firmware/port/esphome
 # Files go to the workers in their own order: by the number of tests, those with a few heavy ones would come last.
 WORKERS ?= auto
 PYTEST_OPTIONS ?= -q -rfEs -n $(WORKERS) --dist loadfile --no-loadscope-reorder
@@ -79,10 +82,11 @@ lint: setup-dev ## Check style, layout and layers, and that each included C file
 	@echo clang-format; clang-format --dry-run -Werror $(FIRMWARE_C)
 	scripts/check_parts
 
-types: setup-dev ## Check types
-	mypy
-	mypy --platform win32 --cache-dir .mypy_cache/windows gossamer/system/windows.py
-	cd firmware/port/esphome && mypy --config-file $(CURDIR)/pyproject.toml --cache-dir $(CURDIR)/.mypy_cache/esphome components
+types: setup-dev ## Check types, and that the source has annotations
+	ruff check --select ANN --ignore ANN401 $(TYPED) $(ESPHOME)/components
+	ty check $(TYPED)
+	ty check --python-platform win32 gossamer/system/windows.py
+	ty check --python-version 3.11 --extra-search-path $(ESPHOME) $(ESPHOME)/components
 
 generated: setup-dev ## Check that generated files are up to date
 	python -m gossamer.codegen._tools.spec_headers --check
@@ -117,7 +121,7 @@ soak: setup ## Let emulated nodes run under faults for MINUTES (60), and watch m
 	python scripts/soak.py --minutes $(or $(MINUTES),60) </dev/null
 
 clean: ## Remove what make made; your runs stay
-	rm -rf .venv .venv-tf .venv-esphome .venv-esphome-newest build dist runs/demo-* runs/demo.html runs/demo.log .mypy_cache .pytest_cache .ruff_cache .hypothesis
+	rm -rf .venv .venv-tf .venv-esphome .venv-esphome-newest build dist runs/demo-* runs/demo.html runs/demo.log .pytest_cache .ruff_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 setup:

@@ -73,7 +73,7 @@ class CoreInference:
         self._load(x, weights)
         found = np.empty(weights.shape[::-1], np.float32)
         for own, out in zip(map(np.ascontiguousarray, weights.T), found, strict=True):
-            self._call("gs_native_gradient", own, x, y, out)
+            self._call("gs_native_gradient", own, x, y, out)  # ty: ignore[invalid-argument-type]
         return found.T
 
     @cached_property

@@ -92,7 +92,7 @@ class _OnBatteries:
     def _restore(self, recorded_j: NDArray[np.float64]) -> None:
         self._spent_j[:], self._empty_from = 0, {}
         for number, joules in enumerate(recorded_j):
-            self._spend(number, joules)
+            self._spend(number, joules)  # ty: ignore[invalid-argument-type]
         self._publish()
 
     def _spend(self, number: int, joules: NDArray[np.float64]) -> None:

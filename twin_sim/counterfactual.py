@@ -76,7 +76,7 @@ class History:
             for number in range(self._run.rounds):
                 rows: Sequence[Mapping[str, Any]] = place.round(number)
                 for name in columns:
-                    columns[name][number] = [row[name] for row in rows]
+                    columns[name][number] = [row[name] for row in rows]  # ty: ignore[non-literal-typed-dict-key]
         return _judge(columns, self._run.honest)
 
 

@@ -356,8 +356,8 @@ class OwnRules(Policy):
         if "heard" not in self._programs[-1].entries:
             return
         for number, column, field in zip(arrivals.dst, arrivals.src, arrivals.weight, strict=True):
-            if np.isfinite(field):
-                self._call(self._sharing[number], number, "heard", _place(state, number, sources[column]), field)
+            if np.isfinite(field):  # ty: ignore[unsupported-bool-conversion]
+                self._call(self._sharing[number], number, "heard", _place(state, number, sources[column]), field)  # ty: ignore[invalid-argument-type]
 
     def merge_waiting(self, state: Round, arrivals: Arrivals, evicted: I64) -> None:
         """Let each present node's own `merge` have what arrived, but for the first `evicted` [N] messages."""
@@ -383,7 +383,7 @@ class OwnRules(Policy):
         if entry not in self._programs[-1].entries:
             return np.ones(len(nodes), np.float32)
         pairs = zip(nodes, given, strict=True)
-        found = np.array([self._call(self._sharing[number], number, entry, x) for number, x in pairs], np.float32)
+        found = np.array([self._call(self._sharing[number], number, entry, x) for number, x in pairs], np.float32)  # ty: ignore[invalid-argument-type]
         return np.where((found > 0) & np.isfinite(found), found, np.float32(0))
 
     def message_weight(self, state: Round, nodes: I64, weight: F32) -> F32:

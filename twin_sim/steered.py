@@ -33,7 +33,7 @@ class Steered:
 
     def __init__(self, job: Job, folder: Path) -> None:
         self._engine = _Native(job, folder) if native.available() else _Numpy(job, folder)
-        self.place = with_batteries(self._engine, job, folder)
+        self.place = with_batteries(self._engine, job, folder)  # ty: ignore[invalid-argument-type]
         self.rounds_done = 0
 
     def weights(self) -> F32:

@@ -28,7 +28,7 @@ def real(value: float) -> str:
     """Write a float32 to the bit."""
     if isinf(value):
         return "INFINITY" if value > 0 else "-INFINITY"
-    return re.sub(r"\.?0*p", "p", value.hex()) + "f"
+    return re.sub(r"\.?0*p", "p", value.hex()) + "f"  # ty: ignore[missing-union-attribute]
 
 
 def string(text: str) -> str:

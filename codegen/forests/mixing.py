@@ -45,7 +45,7 @@ def mix(sums: Sums, splits: Splits, value_bytes: int) -> Mixed | None:
     count = sum(one.tree.splits for one in sums.trees)
     float_bytes = 4 * len(found) // count if is_float else 0
     node_bytes = (BYTES if is_narrow else HALVES).node_bytes + float_bytes
-    costs = [_costs(one, often, node_bytes, is_float) for one, often in zip(sums.trees, asked(sums), strict=True)]
+    costs = [_costs(one, often, node_bytes, is_float) for one, often in zip(sums.trees, asked(sums), strict=True)]  # ty: ignore[invalid-argument-type]
     budget = plain_bytes(count, is_float=is_float) - (1100 if sums.class_bits else 300)  # the functions
     budget -= min(value_bytes, 3 * count // 2)  # very mixed leaves would leave nothing for code
 

@@ -44,7 +44,7 @@ def _groups(blocks: Sequence[Block]) -> Iterator[Sequence[Block]]:
 
 def _stream(index: Index) -> Iterator[int]:
     for group in _groups([block for blocks in index.blocks for block in blocks]):
-        yield from (127 - np.concatenate([block.bounds for block in group])).flat
+        yield from (127 - np.concatenate([block.bounds for block in group])).flat  # ty: ignore[invalid-yield]
         raised = np.concatenate([block.values for block in group]) + 0x80808080
         for digit in reversed(range(_DIGITS)):
             yield from (raised >> 8 * digit & 0xFF) - 128

@@ -86,7 +86,7 @@ def _by_rank(forest: Forest, where: str) -> Splits:
         (int(feature), missing)
         for tree in forest.trees
         for feature, missing in zip(tree.feature, tree.missing, strict=True)
-        if feature != LEAF
+        if feature != LEAF  # ty: ignore[unsupported-bool-conversion]
     }
     if not kinds:  # all trees are single leaves; C has no arrays of nothing
         thresholds, kinds = {0: np.zeros(1, np.float32)}, {(0, Missing.RIGHT)}

@@ -97,7 +97,7 @@ def run_many(
 def _store(folder: Path, number: int, model: bytes, sets: Inputs) -> None:
     (folder / f"{number}.tflite").write_bytes(model)
     rows = {f"in_{position}": np.stack(values) for position, values in enumerate(zip(*sets, strict=True))}
-    np.savez(folder / f"{number}.npz", **rows)  # type: ignore[arg-type]
+    np.savez(folder / f"{number}.npz", **rows)  # ty: ignore[invalid-argument-type]
 
 
 def _answers(

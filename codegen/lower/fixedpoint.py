@@ -72,7 +72,7 @@ def high_mul[Number: (int, NDArray[np.int64])](x: Number, multiplier: int) -> Nu
 
 def round_shift[Number: (int, NDArray[np.int64])](x: Number, exponent: int) -> Number:
     """Return x / 2^exponent, halves away from zero."""
-    return x if exponent == 0 else (x + (1 << (exponent - 1)) - (x < 0)) >> exponent
+    return x if exponent == 0 else (x + (1 << (exponent - 1)) - (x < 0)) >> exponent  # ty: ignore[invalid-explicit-return]
 
 
 def rescale[Number: (int, NDArray[np.int64])](x: Number, multiplier: int, shift: int) -> Number:

@@ -136,7 +136,7 @@ def with_absolute_paths(options: Mapping[str, Any], folder: Path, own: Container
     paths = {".".join(key) for key in PATH_KEYS}
     for key in map(".".join, CODE_KEYS.items()):
         if names_rules(value := options.get(key)) and str(value).rpartition(":")[0] not in own:
-            paths.add(key)
+            paths.add(key)  # ty: ignore[invalid-argument-type]
     return {key: _absolute(value, own, folder) if key in paths else value for key, value in options.items()}
 
 
@@ -391,7 +391,7 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
     if "x" in frames.names and not order:  # They tell IDs and clocks from features.
         arrays[f"x{COLUMNS_SUFFIX}"] = np.array(frames.names["x"])
     content = io.BytesIO()
-    np.savez(content, **arrays)  # type: ignore[arg-type]
+    np.savez(content, **arrays)  # ty: ignore[invalid-argument-type]
     data["file"] = "data.npz"
     form = GivenForm(shape, frames.names.get("x", []), order)
     return {"data.npz": content.getvalue()} | (

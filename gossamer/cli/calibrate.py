@@ -136,7 +136,7 @@ def fit_table(out: Path) -> None:
     print("predicted / measured, on cases that the table was not fitted to")
     print(f"{'':<16}" + "".join(f"{name:>10}" for name in PHASES))
     for name, (expected, found) in calibrating.held_out(table, _print_measured).items():
-        print(f"{name:<16}" + "".join(f"{_ratio(*pair):>10}" for pair in zip(expected, found, strict=True)))
+        print(f"{name:<16}" + "".join(f"{_ratio(*pair):>10}" for pair in zip(expected, found, strict=True)))  # ty: ignore[invalid-argument-type]
     print(f"{len(table.instructions)} terms of {samples} measurements: {out}")
 
 

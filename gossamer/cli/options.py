@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Annotated, Any, Final, override
 
 import typer
+import typer.core
 
 REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names the base class of its errors only from 0.28 on.
 ERROR_EXIT = 2

@@ -152,4 +152,4 @@ def states_speed(experiment: Setup) -> bool:
 def cycle_ratios(experiment: Setup) -> dict[str, float]:
     """Return the factor on the modelled cycles of each of `COMPUTING`, which is 1 where nothing was measured."""
     file = None if states_speed(experiment) else experiment.time.measured
-    return {name: (file and file.cycle_ratio(name)) or 1.0 for name in COMPUTING}
+    return {name: (file and file.cycle_ratio(name)) or 1.0 for name in COMPUTING}  # ty: ignore[invalid-explicit-return]

@@ -60,7 +60,7 @@ class _Policy(Section):
     @property
     def kind(self) -> PolicyKind:
         """What the image calls it."""
-        return PolicyKind[self.name.upper()]  # type: ignore[attr-defined]
+        return PolicyKind[self.name.upper()]  # ty: ignore[missing-attribute]
 
     @property
     def program(self) -> Program | None:

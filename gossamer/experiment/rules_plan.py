@@ -34,7 +34,7 @@ _DRAFT_HEADER_BYTES: Final = 1024  # for the shapes and scales of a draft's arra
 def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
     """Return the memory and messages of a section's class."""
     head = experiment.experiment
-    return getattr(experiment, name).program.plan(  # type: ignore[no-any-return]
+    return getattr(experiment, name).program.plan(
         experiment.own_values(name),
         nodes=head.nodes,
         peers=peers_max,

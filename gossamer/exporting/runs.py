@@ -178,7 +178,7 @@ def _with_samples(request: ModelRequest, learned: _Learned, is_tuned: bool, line
         if samples is None:
             return None
         path = request.model.with_name(f"{name}.npz")
-        np.savez(path, **samples)  # type: ignore[arg-type]
+        np.savez(path, **samples)  # ty: ignore[invalid-argument-type]
         return path
 
     test = learned.test if request.data is None else _read_samples(request.data, learned)

@@ -51,7 +51,7 @@ def scaled_as_in_c(interface: Interface, sample: F32) -> F32:
             step = value - mean
             mean += step / np.float32(count)
             squares += step * (value - mean)
-        centre, unit = np.asarray(mean), np.sqrt(squares / np.float32(len(sample)) if squares > 0 else np.float32(1))
+        centre, unit = np.asarray(mean), np.sqrt(squares / np.float32(len(sample)) if squares > 0 else np.float32(1))  # ty: ignore[unsupported-bool-conversion]
     return (values - centre) / unit
 
 

@@ -108,7 +108,7 @@ def fleet_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wa
     free = _gather([own.is_free & (own.classes == NOBODY) for own in labels], labels)
     free = free[_is_apart(fleet, free, validation, windows, split)].at_most(_UNLABELLED_MAX // share, seed)
     names = [path.relative_to(folder).as_posix() for path in traces]
-    moments = [(names[at], int(windows[at].middle_ms[row])) for at, row in zip(free.trace, free.window, strict=True)]
+    moments = [(names[at], int(windows[at].middle_ms[row])) for at, row in zip(free.trace, free.window, strict=True)]  # ty: ignore[invalid-argument-type]
     taught = _samples(train, windows, scaling)
     given = Given.of_fleet(fleet, scaling, np.zeros(0, np.float32))
     if not loader.declines_outlines:
@@ -164,7 +164,7 @@ def _stretches(fleet: Fleet, chosen: _Chosen, windows: Sequence[Windows]) -> tup
     """Return the numbers of the stretches in which each window begins and ends."""
     span = fleet.own.front.span
     totals = np.array([own.starts.max(initial=0) + span for own in windows])[chosen.trace]
-    starts = np.array([windows[at].starts[row] for at, row in zip(chosen.trace, chosen.window, strict=True)], np.int64)
+    starts = np.array([windows[at].starts[row] for at, row in zip(chosen.trace, chosen.window, strict=True)], np.int64)  # ty: ignore[invalid-argument-type]
     first, last = (chosen.trace * _STRETCHES + at * _STRETCHES // totals for at in (starts, starts + span - 1))
     return first, last
 

@@ -88,7 +88,7 @@ class Jobs:
 
 
 def _key(function: Callable[..., Any], call: Call) -> str:
-    parts = [_FIRST_RELEASE, _REVISION, function.__name__]
+    parts = [_FIRST_RELEASE, _REVISION, function.__name__]  # ty: ignore[missing-attribute]
     for argument in call:
         if isinstance(argument, np.ndarray):
             parts.append((argument.shape, hashlib.sha256(argument.tobytes()).hexdigest()))

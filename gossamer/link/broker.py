@@ -91,7 +91,7 @@ class LocalBroker:
             options |= {"start_new_session": True, "preexec_fn": die_with(os.getpid())}
             if mosquitto is None:
                 return PythonChild(Path(__file__).with_name("embedded_broker.py"), str(port), **options)
-            return subprocess.Popen([mosquitto, "-c", str(self._mosquitto_file(port))], text=False, **options)
+            return subprocess.Popen([mosquitto, "-c", str(self._mosquitto_file(port))], text=False, **options)  # ty: ignore[invalid-explicit-return]
 
     def _mosquitto_file(self, port: int) -> Path:
         path = Path(self._folder.name) / "mosquitto.conf"

@@ -72,4 +72,4 @@ class History:
 def _last_marked(marks: NDArray[np.bool_]) -> NDArray[np.int32]:
     """Return [r, node]: the last marked round before round r, plus one; 0 if there is none."""
     ends = marks * np.arange(1, len(marks) + 1, dtype=np.int32)[:, None]
-    return np.maximum.accumulate(np.pad(ends, ((1, 0), (0, 0))), axis=0)
+    return np.maximum.accumulate(np.pad(ends, ((1, 0), (0, 0))), axis=0)  # ty: ignore[invalid-explicit-return]

@@ -68,7 +68,7 @@ class Delivery:
             for node in gone - self._gone:
                 self._held.pop(node, None)
                 self._is_blocked[node] = True
-            self._gone |= gone
+            self._gone |= gone  # ty: ignore[invalid-assignment]
 
     def sweep(self, under_way: Frames) -> None:
         """Let the table forget all messages that are neither under way, nor held back, nor in use."""

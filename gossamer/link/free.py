@@ -229,7 +229,7 @@ class FreeCoordinator(Coordinator):
         heard = self._dialogue.hear(max(0.0, min(until_s - now_s, self._poll_s)))
         now_s = self._now_s()
         # If nothing else happens now, the next `_carry` takes the skipped frames along.
-        if self._is_virtual and (heard or self._waiting.next_s <= now_s or len(self._dialogue.gone) > gone):
+        if self._is_virtual and (heard or self._waiting.next_s <= now_s or len(self._dialogue.gone) > gone):  # ty: ignore[truthiness-test-of-iterable]
             self._hand_over(self._medium.skipped(min(until_s, now_s)))
         return heard
 

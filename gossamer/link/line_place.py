@@ -322,7 +322,7 @@ class LinePlace(ABC):
         crcs[str(self._rounds)] = self._coordinator.crcs()
         absences = [(absence.node, absence.first, absence.end) for absence in self._coordinator.absences]
         kept = {"format": _FORMAT, "crcs": crcs, "absences": absences, "unfinished": self._coordinator.unfinished}
-        kept |= {"run_id": self._identity.id, "unmarked": sorted(self._identity.unmarked)}
+        kept |= {"run_id": self._identity.id, "unmarked": sorted(self._identity.unmarked)}  # ty: ignore[unsupported-operator]
         write_whole(self._kept_file, json.dumps(kept))
 
     # --- faults ------------------------------------------------------------------------------------------------------

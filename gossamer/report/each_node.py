@@ -65,5 +65,5 @@ def _curves(tally: Tally, nodes: NDArray[np.int64]) -> Iterator[str]:
     top = 1 if tally.run.metric.is_fraction else scores[measured].max(initial=0) or 1
     heights = 20 - 20 * scores / top
     places = tenths(across, np.where(measured, heights, 0))
-    for own in places if measured.all() else [row[known] for row, known in zip(places, measured, strict=True)]:
+    for own in places if measured.all() else [row[known] for row, known in zip(places, measured, strict=True)]:  # ty: ignore[invalid-argument-type]
         yield f'<svg class="curve" viewBox="0 0 1000 200" aria-hidden="true"><polyline points="{points(own)}"/></svg>'

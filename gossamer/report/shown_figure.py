@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 _SHOWN_DPI = 150  # The text of a paper's column would be too small at its true size.
 
 
-class ShownFigure(Figure):  # type: ignore[misc, unused-ignore]
+class ShownFigure(Figure):
     """IPython knows how to show a plain `Figure` only after pyplot has drawn one."""
 
     def _repr_png_(self) -> tuple[bytes, dict[str, int]]:

@@ -112,7 +112,7 @@ def _lasting_fall(metric: Metric, scores: list[float], constant: float, samples:
         elif _has_collapsed(metric, scores[peak], score, constant, samples):
             falls.append((peak, at))
     lasting = [fall for fall in falls if not _has_recovered(metric, scores[fall[0]], scores[-1], constant)]
-    return max(lasting, key=lambda fall: abs(scores[fall[0]] - scores[fall[1]]), default=None)
+    return max(lasting, key=lambda fall: abs(scores[fall[0]] - scores[fall[1]]), default=None)  # ty: ignore[not-subscriptable]
 
 
 def _has_recovered(metric: Metric, peak: float, final: float, constant: float) -> bool:

@@ -63,7 +63,7 @@ def as_file(cls: type[Rules], role: Role = "policy") -> str:
     for one in family:
         found = find_text(one, {}) or find_text(one, texts)
         if found is None and len(family) < len(rules) and set(one.__bases__) <= set(rules):
-            parts.append(_without_methods(one, family, needed))
+            parts.append(_without_methods(one, family, needed))  # ty: ignore[invalid-argument-type]
             continue
         if found is None:
             what = "is defined in a different cell from its methods"

@@ -16,7 +16,7 @@ def hash_key(seed: int, key: Iterable[int]) -> tuple[int, ...]:
     block: tuple[int, ...] = (0, 0, 0, 0)
     for word in key:
         counter = np.array([word, Stream.COMMON_KEY, *block[:2]], np.uint64)
-        block = tuple(map(int, rng.philox(tuple(counter), seed)))
+        block = tuple(map(int, rng.philox(tuple(counter), seed)))  # ty: ignore[invalid-argument-type]
     return block
 
 

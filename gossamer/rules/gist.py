@@ -33,9 +33,6 @@ give the same weights as ours within 1e-6 (docs/results/real-boards.md). We diff
 # The numpy engine runs this class, and `make format` translates it into gs_gist.c, together with its docstrings and
 # comments. Slices are views and each expression becomes a single loop, so a node stores only the declared arrays.
 # To write a variant, start from examples/rules/ranked_gist.py.
-#
-# The language of rules (docs/experiments/rules.md) converts Python's numbers to u32 and f32, which mypy does not know.
-# mypy: disable-error-code="override,no-any-return,assignment,arg-type,return-value"
 
 from __future__ import annotations
 

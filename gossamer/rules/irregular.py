@@ -123,7 +123,7 @@ class Irregular:
             while waiting:
                 if (found := waiting.pop()) not in self._stretching:
                     self._stretching.add(found)
-                    waiting += [(target, found[1]) for target in self._targets[found[0]]]
+                    waiting += [(target, found[1]) for target in self._targets[found[0]]]  # ty: ignore[unsupported-operator]
             derived = ((id(one), axis) for one in self._operations for axis in self._derived(one))
             waiting = [found for found in derived if found not in self._stretching]
 

@@ -116,7 +116,7 @@ class _Verbs(Rules):
         self.importance = state.units.importance(self.importance[:, None], state.settings.reduce)[:, 0]
         self.order = rank(self.importance).astype(np.uint32)
 
-    def pack(self, weight: Any, values: Any = None) -> Any:
+    def pack(self, weight: Any, values: Any = None) -> Any:  # ty: ignore[incompatible-method-override]
         return self.pack_part(0, weight)
 
     def pack_part(self, part: Any, weight: Any, values: Any = None) -> Any:

@@ -9,7 +9,6 @@ image, and parts of its checkpoint. Two helpers have a meaning for the numpy eng
 Gist has a module of its own, `gossamer.rules.gist`. Stored rule files also import `Gist` and its constants from here.
 """
 
-# mypy: disable-error-code="override,no-untyped-def,no-untyped-call,no-any-return,assignment,arg-type,return-value"
 # ruff: noqa: D102
 
 from __future__ import annotations

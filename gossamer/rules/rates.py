@@ -4,8 +4,6 @@ It belongs to the format of those files: their hashes cover the inherited method
 New schedules inherit from the classes in `gossamer.rules.schedules`.
 """
 
-# mypy: disable-error-code="no-untyped-def,no-any-return"
-
 from __future__ import annotations
 
 from gossamer.rules.author import Rules

@@ -4,8 +4,6 @@ A subclass's hash, memory and modelled time follow from the methods that it inhe
 folders and boards rely on all three, and their copies of a rule file do not store this parent, so the class is frozen.
 """
 
-# The rules language converts Python's numbers to u32 and f32, which mypy does not know.
-# mypy: disable-error-code="override,no-any-return,assignment,arg-type,return-value"
 # ruff: noqa: D102
 
 from __future__ import annotations

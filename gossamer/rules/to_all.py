@@ -1,8 +1,5 @@
 """The base class of the built-in policies."""
 
-# The rules language converts Python's numbers to u32 and f32, which mypy does not know.
-# mypy: disable-error-code="override,arg-type,return-value"
-
 from __future__ import annotations
 
 from gossamer.rules.author import Rules

@@ -33,7 +33,7 @@ class Piece:
     def __eq__(self, other: object) -> bool:
         return type(self) is type(other) and self._meant() == other._meant()
 
-    __hash__ = None  # type: ignore[assignment]
+    __hash__ = None
 
 
 @dataclass(eq=False, repr=False)

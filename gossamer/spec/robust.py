@@ -76,7 +76,7 @@ def _ranked(w: F32, trim: int | None, waiting: list[Wave]) -> F32:
     values[0] = w
     count = np.ones(w.shape, np.int64)
     for row, wave in zip(values[1:], waiting, strict=True):
-        row[:, wave.nodes] = np.where(wave.covers, wave.values, np.float32(np.inf))
+        row[:, wave.nodes] = np.where(wave.covers, wave.values, np.float32(np.inf))  # ty: ignore[invalid-assignment]
         count[:, wave.nodes] += wave.covers
     values = np.sort(values, axis=0, kind="stable")
     cut = (count - 1) // 2 if trim is None else np.minimum(trim, (count - 1) // 2)

@@ -154,7 +154,7 @@ class Watch:
         if place < _FOLLOWED:
             self.followed = np.vstack([self.followed, sample])
         else:
-            gaps = [_squares(self.followed[at + 1 :], row).min() for at, row in enumerate(self.followed[:-1])]
+            gaps = [_squares(self.followed[at + 1 :], row).min() for at, row in enumerate(self.followed[:-1])]  # ty: ignore[invalid-argument-type]
             place = int(np.argmin(gaps))
             self.followed[place] = sample
         self._young_until_ms[place] = 0 if now_ms < _WARM_UP_MS else now_ms + _YOUNG_MS

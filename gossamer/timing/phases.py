@@ -151,7 +151,7 @@ class Costs:
     def _array_bytes(self) -> int:
         """The length of the longest message of a translated class's own arrays, or 0."""
         limits = self.settings.rules and self.settings.rules.arrays
-        return limits.most_bytes if limits and limits.bounds else 0
+        return limits.most_bytes if limits and limits.bounds else 0  # ty: ignore[missing-union-attribute]
 
     @property
     def _listed(self) -> float:
@@ -594,7 +594,7 @@ def _to_each_peer(settings: Settings, degree: int) -> float:
         return 0.0
     match settings.policy:
         case PolicyKind.GIST:
-            return settings.sends / degree + (settings.head > 0)
+            return settings.sends / degree + (settings.head > 0)  # ty: ignore[invalid-explicit-return]
         case PolicyKind.SEGMENTED_GOSSIP:
             return settings.segments * min(settings.pulls, degree) / degree
         case PolicyKind.EPIDEMIC:

@@ -117,7 +117,7 @@ class Rehearsal:
         wave = np.float32(0.01) * np.cos(np.arange(count, dtype=np.float32)).astype(np.float32)
         facts = {"samples": 100, "floor": settings.lr_floor, "first_rate": settings.lr, "rate": settings.lr}
         facts |= {"weight_decay": settings.weight_decay, "local_steps": settings.local_steps}
-        facts |= {"peers": degree, "success": 0.5, "validation_loss": 1.0}
+        facts |= {"peers": degree, "success": 0.5, "validation_loss": 1.0}  # ty: ignore[unsupported-operator]
         waiting = [Message(m % degree, np.float32(1), start, np.ones(count, np.bool_)) for m in range(messages)]
         rounds = 1 if count >= _LARGE else self._rounds
         packed, sent, asked, values, message_bytes = 0, 0, 0, 0, 0.0
@@ -145,8 +145,8 @@ class Rehearsal:
         mean = values / packed if packed else self._job.config.get("rules_values", 0)
         means = {phase: Effort(**{what: n / rounds for what, n in own.items()}) for phase, own in efforts.items()}
         limits = settings.rules and settings.rules.arrays
-        if limits and limits.bounds and not packed:  # It packs only in answers, or in later rounds.
-            mean, message_bytes = sum(bound.size for bound in limits.bounds), limits.most_bytes
+        if limits and limits.bounds and not packed:  # It packs only in answers, or in later rounds.  # ty: ignore[missing-union-attribute]
+            mean, message_bytes = sum(bound.size for bound in limits.bounds), limits.most_bytes  # ty: ignore[missing-union-attribute]
         return Habits(packed / rounds, sent / rounds, asked / rounds, mean, message_bytes / max(packed, 1), **means)
 
     def _node(self, name: str, program: Program) -> Node:

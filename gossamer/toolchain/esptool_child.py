@@ -186,7 +186,7 @@ def main() -> int:
         tell(error="esptool 5 is not installed")
         return 1
 
-    class Lines(TemplateLogger):  # type: ignore[misc]
+    class Lines(TemplateLogger):
         """Turn esptool's words into lines."""
 
         def print(self, *words: Any, **options: Any) -> None:

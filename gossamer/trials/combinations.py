@@ -40,7 +40,7 @@ def combinations(file: StudyFile) -> Iterator[Combination]:
     cases = file.case or (Case(name=head.name),)
     situations = [({NAME_COLUMN: one.name}, one.set) for one in file.situation] or [({}, {})]
     for (point, shown), (named, common), case in itertools.product(_points(file.grid), situations, cases):
-        name, situation = (options_line(shown), named) if point and not file.case else (case.name, named | shown)
+        name, situation = (options_line(shown), named) if point and not file.case else (case.name, named | shown)  # ty: ignore[unsupported-operator]
         for candidate, setting in _points(case.grid):
             merged = _merged(head.set, case.set, candidate, common, point)
             objects = {key: label for key, value in merged.items() if (label := object_label(value)) is not None}

@@ -118,10 +118,10 @@ class Outcome:
         if self.traffic is None or self.traffic.shape not in {(n, experiment.experiment.nodes) for n in _COUNTS}:
             return found
         sums = dict(zip(COUNTED, self.traffic, strict=False))
-        found += [] if self.diverged is None else divergence_warnings(self.diverged, sums["present"])
-        found += experiment_warnings(experiment, sums, len(self.tested))
+        found += [] if self.diverged is None else divergence_warnings(self.diverged, sums["present"])  # ty: ignore[invalid-argument-type]
+        found += experiment_warnings(experiment, sums, len(self.tested))  # ty: ignore[invalid-argument-type]
         found += learning_warnings(experiment, self._measured(is_local=False), self.constant, int(self.tested.max()))
-        return found + traffic_warnings(experiment, sums)
+        return found + traffic_warnings(experiment, sums)  # ty: ignore[invalid-argument-type]
 
     def lacks_last_scores(self, experiment: Experiment) -> bool:
         """Tell whether some nodes' last weights were never tested."""

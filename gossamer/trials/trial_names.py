@@ -38,7 +38,7 @@ def chosen_trial(study: Study, case: str, seed: int, situation: str | Options | 
     if situation is None and len({trial.where for trial in trials}) == 1:
         situation = trials[0].where
     elif situation is not None and hasattr(situation, "items"):  # A row of pandas is no Mapping.
-        values = dict(situation.items())
+        values = dict(situation.items())  # ty: ignore[not-callable]
         situation = next((trial.where for trial in trials if trial.situation == values), str(values))
     for what, attribute, wanted in ("case", "case", case), ("grid point", "where", situation), ("seed", "seed", seed):
         choices = list(dict.fromkeys(getattr(trial, attribute) for trial in trials))

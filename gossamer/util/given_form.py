@@ -39,4 +39,4 @@ class GivenForm:
 def column_names(table: Any) -> list[str]:
     """Return the columns of a data frame; none if it is no frame, or they are only numbered."""
     names = list(getattr(table, "columns", ()))
-    return names if all(isinstance(name, str) for name in names) else []
+    return names if all(isinstance(name, str) for name in names) else []  # ty: ignore[invalid-explicit-return]

@@ -164,7 +164,7 @@ class Room:
     samples: int
     nodes: int
 
-    def check(self, table: bytes, findings: Findings) -> None:
+    def check(self, table: bytes, findings: Findings) -> None:  # ty: ignore[invalid-type-form]
         """Refuse a table that is far too long, before a minute goes into reading it. Raises: UnreadableError."""
         lines = table.count(b"\n") - 1
         if lines > 2 * self.samples:  # some may be empty, or within a quoted cell
@@ -253,7 +253,7 @@ def _labels(data: DataSection, task: TaskDefinition | None) -> Labels:
     return Labels.CLASSES if data.deals_classes else Labels.UNUSED
 
 
-def _parse(data: DataSection, contents: list[bytes], findings: Findings, labels: Labels) -> Raw:
+def _parse(data: DataSection, contents: list[bytes], findings: Findings, labels: Labels) -> Raw:  # ty: ignore[invalid-type-form]
     match data.kind:
         case "npz":  # Each file's bytes are freed as soon as its arrays are read.
             places = range(len(contents))

@@ -112,7 +112,7 @@ def _regular_blocks(sheet: Sheet, lines_read: int) -> Generator[Block, None, int
             if (integers is None and not regular.fullmatch(text)) or header in f"\n{text}":
                 return lines_read
             split = cache(partial(_split, text, sheet.separator, width))
-            columns = split() if integers is None else [IntegerCells(own, split, at) for at, own in enumerate(integers)]
+            columns = split() if integers is None else [IntegerCells(own, split, at) for at, own in enumerate(integers)]  # ty: ignore[invalid-argument-type]
             first = lines_read + 1
             lines_read += len(columns[0])
             yield Block(range(first, lines_read + 1), columns)

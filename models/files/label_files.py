@@ -66,7 +66,7 @@ def _columns(content: bytes, count: int, partner: str, data: DataSection, findin
     if findings.is_new_project and chosen == [None] and asked[0].isdecimal() and 0 < int(asked[0]) <= len(names):
         chosen = [names[int(asked[0]) - 1]]
     if None in chosen and asked != ("label",):
-        missing = asked[chosen.index(None)]
+        missing = asked[chosen.index(None)]  # ty: ignore[invalid-argument-type]
         findings.say_missing(missing, "label", meant(missing, names))
         raise UnreadableError
     used = [name for name in chosen if name] or [name for name in names if not NAMELESS.fullmatch(name)] or names

@@ -174,7 +174,7 @@ class Specimens:
         found = np.array([[losses(one, folds[trained] != fold) for fold in range(count)] for one in models])
         of_own_fold = found[:, folds[tests], np.arange(len(tests))]
         known, new = (min(both, key=np.mean) for both in ((found.sum(axis=1) - of_own_fold) / (count - 1), of_own_fold))
-        return known, new
+        return known, new  # ty: ignore[invalid-explicit-return]
 
 
 def is_missing(values: NDArray[Any]) -> Mask:

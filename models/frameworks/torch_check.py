@@ -24,7 +24,7 @@ from gossamer.spec.nn.train import train_batch
 _LEFT_OUT: Final = ("softmax", "log_softmax", "dropout", "dropout1d", "dropout2d")
 
 
-class _WithoutDropout(torch.overrides.TorchFunctionMode):  # type: ignore[misc]
+class _WithoutDropout(torch.overrides.TorchFunctionMode):
     """Skip dropout, whose draws differ on nodes, and the final softmax, which nodes leave to the loss."""
 
     has_skipped_dropout = False

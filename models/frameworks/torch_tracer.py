@@ -9,7 +9,7 @@ from typing import Any, override
 import torch
 
 
-class _Proxy(torch.fx.Proxy):  # type: ignore[misc]
+class _Proxy(torch.fx.Proxy):
     def __iadd__(self, other: Any) -> Any:
         return self._in_place(operator.add, other)
 
@@ -22,7 +22,7 @@ class _Proxy(torch.fx.Proxy):  # type: ignore[misc]
         return result
 
 
-class Tracer(torch.fx.Tracer):  # type: ignore[misc]
+class Tracer(torch.fx.Tracer):
     """Mark such nodes with `meta["inplace"]`. Modules that other threads use meanwhile are left alone."""
 
     def __init__(self) -> None:

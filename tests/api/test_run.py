@@ -77,13 +77,14 @@ gs.run("exp.toml", on="moon")
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_type_checkers_know_it(tmp_path: Path) -> None:
     (tmp_path / "typed.py").write_text(TYPED)
-    command = [sys.executable, "-m", "mypy", "--strict", str(tmp_path / "typed.py")]
+    command = [sys.executable, "-m", "ty", "check", "--output-format=concise", str(tmp_path / "typed.py")]
     said = subprocess.run(command, capture_output=True, text=True, cwd=EXAMPLE.parents[1]).stdout
-    assert 'typed.py:7: error: Argument "on" to "run" has incompatible type "Literal[\'moon\']"' in said
-    assert "Found 1 error in 1 file" in said
+    finding, summary = said.splitlines()
+    assert "typed.py:7:" in finding and "invalid-argument-type" in finding and 'Literal["moon"]' in finding
+    assert summary == "Found 1 diagnostic"
 
 
 # --- runs -------------------------------------------------------------------------------------------------------------

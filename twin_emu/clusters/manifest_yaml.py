@@ -23,7 +23,7 @@ class Mapped(dict[str, Any]):
         return Mapped(own, name, self)
 
 
-class _Dumper(yaml.SafeDumper):  # type: ignore[misc]
+class _Dumper(yaml.SafeDumper):
     """Know the forms that we write."""
 
     _names: dict[int, str]

@@ -70,7 +70,9 @@ class Attacker:
         file, line = definition(self._function)
         where = (error and line_in(file, error)) or f"{file}:{line}"
         return RunError(
-            f"in round {view.round}, the attack of node {view.liar} on node {view.victim} {what}", where, _FIX
+            f"in round {view.round}, the attack of node {view.liar} on node {view.victim} {what}",
+            where,
+            _FIX,  # ty: ignore[invalid-argument-type]
         )
 
     def _checked(self, result: Any, given_field: Any, true: Content) -> Content:

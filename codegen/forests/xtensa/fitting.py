@@ -62,7 +62,7 @@ def _costs(sums: Sums, paths: Paths) -> list[Costs]:
     found, walk = [], Walk(EXIT_BYTES, tree_bytes=0, call=4, step=5.3, reach=paths.nodes.reach)
     for one, often in zip(sums.trees, asked(sums), strict=True):
         table = paths.nodes.sizes(one)
-        found.append(Costs(one.tree, often, paths.sizes(one) + table * paths.stays_in_table(one), table, walk))
+        found.append(Costs(one.tree, often, paths.sizes(one) + table * paths.stays_in_table(one), table, walk))  # ty: ignore[invalid-argument-type]
     return found
 
 
@@ -71,7 +71,7 @@ def _held(sums: Sums) -> list[int]:
     uses = defaultdict[int, float](float)
     for one, often in zip(sums.trees, asked(sums), strict=True):
         for limit, visits in zip(limits(one).tolist(), one.tree.visits(), strict=True):
-            uses[limit] += often * visits
+            uses[limit] += often * visits  # ty: ignore[invalid-assignment]
     worth = [limit for limit in uses if limit not in IN_BRANCH and uses[limit] > _HELD_USES]
     return sorted(worth, key=lambda limit: -uses[limit])[:_HELD_MOST]
 

@@ -19,7 +19,9 @@ _TEXT_MOST: Final = 160
 class NodeError(Exception):
     """Say why the node at hand cannot be converted, and the fix; whoever knows the file makes it a ModelError."""
 
-    def __init__(self, reason: str, mend: str = "replace it in the model; docs/models/onnx.md lists what is supported"):
+    def __init__(
+        self, reason: str, mend: str = "replace it in the model; docs/models/onnx.md lists what is supported"
+    ) -> None:
         self.reason = reason
         self.mend = mend
         super().__init__(reason, mend)

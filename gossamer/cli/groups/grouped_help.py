@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any, Final, override
 
-import typer
+import typer.core
 
 _ARGUMENTS: Final = "Arguments"
 _OTHERS: Final = "Options"

@@ -188,5 +188,5 @@ def _by_frame(paths: Sequence[_Path], spectra: Spectra) -> Alignment:
         pauses = np.flatnonzero(chain.words < 0)  # one on each side of every word
         begins, ends = np.searchsorted(states, pauses[:-1], "right"), np.searchsorted(states, pauses[1:])
         places = np.arange(len(begins))
-        words.append(np.stack([np.full_like(places, chain.recording), places, start + begins, start + ends], axis=1))
+        words.append(np.stack([np.full_like(places, chain.recording), places, start + begins, start + ends], axis=1))  # ty: ignore[invalid-argument-type]
     return Alignment(units, np.concatenate(words))

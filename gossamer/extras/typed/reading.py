@@ -101,10 +101,10 @@ def _number(match: re.Match[str]) -> list[str]:
     else:
         words = _cardinal(int(digits))
     if match["ordinal"]:
-        words[-1] = _ORDINALS.get(words[-1]) or re.sub("y$", "ie", words[-1]) + "th"
+        words[-1] = _ORDINALS.get(words[-1]) or re.sub("y$", "ie", words[-1]) + "th"  # ty: ignore[invalid-assignment]
     if match["decimals"]:
         words += ["point", *(_SMALL[int(digit)] for digit in match["decimals"])]
-    return ["minus", *words] if match["minus"] else words
+    return ["minus", *words] if match["minus"] else words  # ty: ignore[invalid-explicit-return]
 
 
 def _cardinal(number: int) -> list[str]:
@@ -118,7 +118,7 @@ def _cardinal(number: int) -> list[str]:
     else:
         words = [_TENS[number // 10 - 2]]
         rest = number % 10
-    return words + _cardinal(rest) if rest else words
+    return words + _cardinal(rest) if rest else words  # ty: ignore[invalid-explicit-return]
 
 
 def _time(hour: int, minute: int) -> list[str]:

@@ -71,7 +71,7 @@ def _draw_answers(given: Given, rows: U8, random: np.random.RandomState) -> U8:
     inputs = rows.T[:, :, None] * np.float32(FEATURE_SCALE) + np.float32(FEATURE_OFFSET)
     parts = np.split(inputs, range(_ROWS_AT_ONCE, len(rows), _ROWS_AT_ONCE), axis=1)
     network = Network(given.network)
-    logits = np.concatenate([forward(network, given.weights[:, None], part) for part in parts], axis=1)[..., 0]
+    logits = np.concatenate([forward(network, given.weights[:, None], part) for part in parts], axis=1)[..., 0]  # ty: ignore[invalid-argument-type]
     odds: F32 = fmath.exp(logits - logits.max(axis=0))
     limits = random.random_sample(len(rows)) * ordered_sum(odds)
     return np.asarray((np.cumsum(odds, axis=0)[:-1] <= limits).sum(axis=0), np.uint8)

@@ -405,7 +405,7 @@ class FleetSchedule(Section):
         if self.policy == "constant":
             return ScheduleSection(**given)
         shares = ((self.patience - 0.5) / U32_MAX,) * MILESTONES_MAX
-        return ScheduleSection(**{**dict(self), "policy": "adaloss", "patience": shares})
+        return ScheduleSection(**{**dict(self), "policy": "adaloss", "patience": shares})  # ty: ignore[invalid-argument-type]
 
 
 class FleetLink(Section):

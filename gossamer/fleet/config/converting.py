@@ -73,7 +73,7 @@ class Rewriter:
 
     def names_of(self, layers: Container[int]) -> list[str | None]:
         """Return the present names of some given layers, by their numbers. Folded normalizations are left out."""
-        return [step.table.get("name") for step in self._steps if step.origin in layers]
+        return [step.table.get("name") for step in self._steps if step.origin in layers]  # ty: ignore[unsupported-operator]
 
     def _as_tables(self) -> dict[str, Any]:
         model: dict[str, Any] = json.loads(json.dumps({"input": self._input, "layers": [s.table for s in self._steps]}))

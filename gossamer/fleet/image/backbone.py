@@ -130,9 +130,9 @@ def runnable(backbone: Backbone) -> Backbone:
         model, outputs = library.gs_backbone, np.empty((*inputs.shape[:2], backbone.outputs), np.int8)
         for sequence, results in zip(np.ascontiguousarray(inputs), outputs, strict=True):
             model.reset()
-            for given, result in zip(sequence, results, strict=True):
+            for given, result in zip(sequence, results, strict=True):  # ty: ignore[invalid-argument-type]
                 ffi.buffer(model.input(), model.inputs)[:] = given.tobytes()
-                result[:] = np.frombuffer(ffi.buffer(model.run(), model.outputs), np.int8)
+                result[:] = np.frombuffer(ffi.buffer(model.run(), model.outputs), np.int8)  # ty: ignore[invalid-assignment]
         return outputs
 
     return replace(backbone, run=run)

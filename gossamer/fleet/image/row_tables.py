@@ -192,7 +192,7 @@ def _without_learned_rows(fleet: Fleet, found: SampleFiles, say: Callable[[str],
     tables = {}
     for path, table in found.tables.items():
         values = front_features(fleet.own.front, table.rows["readings"][:, None])
-        checksums = (row_checksum(row, classes[label]) for row, label in zip(values, table.rows["said"], strict=True))
+        checksums = (row_checksum(row, classes[label]) for row, label in zip(values, table.rows["said"], strict=True))  # ty: ignore[invalid-argument-type]
         is_new = np.array([checksum not in learned for checksum in checksums], np.bool_)
         tables[path] = replace(table, rows=table.rows[is_new])
     if count := sum(len(found.tables[path].rows) - len(table.rows) for path, table in tables.items()):

@@ -112,7 +112,7 @@ class Given:
         content = io.BytesIO()
         arrays: dict[str, Any] = {}
         if self.outlines:
-            about["outlined"], arrays["outlines"] = list(self.outlines), np.array(list(self.outlines.values()))
+            about["outlined"], arrays["outlines"] = list(self.outlines), np.array(list(self.outlines.values()))  # ty: ignore[invalid-assignment]
         np.savez(content, about=json.dumps(about), weights=self.weights, scaling=self.scaling, **arrays)
         return content.getvalue()
 
@@ -130,7 +130,7 @@ class Given:
             front = None if about["front"] is None else dict(about["front"])
             names = tuple(map(str, about.get("features", ())))
             classes = tuple(map(str, about["classes"]))
-            given = cls(weights, scaling, about["model"], classes, front, features=names, rows=rows, outlines=outlines)
+            given = cls(weights, scaling, about["model"], classes, front, features=names, rows=rows, outlines=outlines)  # ty: ignore[invalid-argument-type]
             model = given.network
             counts = dict(about.get("counts", {}))
         except (OSError, EOFError, ValueError, TypeError, KeyError, MisfitError, zipfile.BadZipFile) as error:

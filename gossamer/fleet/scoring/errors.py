@@ -71,7 +71,7 @@ class Estimates:
     @property
     def errors(self) -> F64:
         """By how much each answer is too high."""
-        return np.where(np.isnan(self.answers), self.mean, self.answers) - self.truths
+        return np.where(np.isnan(self.answers), self.mean, self.answers) - self.truths  # ty: ignore[invalid-explicit-return]
 
     @property
     def rmse(self) -> float:

@@ -216,7 +216,7 @@ def _classes(names: Sequence[str], classes: Sequence[str], where: str) -> NDArra
     if None in places and all(name.isdecimal() and int(name) < len(classes) for name in names):
         places = [int(name) for name in names]
     if None in places:
-        what = f"has the class {names[places.index(None)]!r}, which is not in fleet.classes"
+        what = f"has the class {names[places.index(None)]!r}, which is not in fleet.classes"  # ty: ignore[invalid-argument-type]
         raise RunError(what, where, f"write classes = {as_toml_line(tuple(names))}")
     return np.array(places, np.uint8)
 

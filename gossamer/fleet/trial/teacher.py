@@ -115,7 +115,7 @@ def _is_tail(tensor: Tensor, fleet: Fleet) -> bool:
 def _stored(values: _F64, tensor: Tensor) -> NDArray[np.generic]:
     if tensor.dtype.numpy.kind != "f":
         limits = np.iinfo(tensor.dtype.numpy)
-        values = np.clip(np.rint(values / tensor.scale) + tensor.zero_point, limits.min, limits.max)
+        values = np.clip(np.rint(values / tensor.scale) + tensor.zero_point, limits.min, limits.max)  # ty: ignore[invalid-assignment]
     return values.astype(tensor.dtype.numpy)
 
 

@@ -85,7 +85,7 @@ def _lowered(read: ReadClass, knowledge: Knowledge) -> ReadClass | list[RulesPro
                 methods.append(lowering.method(method))
             except RefusedError as error:
                 problems.append(source.problem(*error.args))
-            if knowledge.news:
+            if knowledge.news:  # ty: ignore[redundant-condition]
                 growing = source.problem(
                     knowledge.news, "an array grows here without a bound", "give it a fixed length"
                 )

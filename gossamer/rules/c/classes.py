@@ -245,5 +245,5 @@ def _word(item: Declared) -> str:
 def _value(item: Declared) -> str:
     kind = TYPE_NAMES[item.type]
     value: Any = item.value
-    at = tree.Literal("u32", 0, at=None)  # type: ignore[arg-type]
+    at = tree.Literal("u32", 0, at=None)  # ty: ignore[invalid-argument-type]
     return literal(tree.Literal("u32" if kind == "u16" else kind, value, at=at.at))

@@ -53,4 +53,4 @@ def tables(read: ReadClass, prefix: str, used: set[tuple[str, str]]) -> Iterator
 def _initializer(element: str, value: float) -> str:
     """Write a number as a constant expression."""
     special = {"inf": "__builtin_inff()", "-inf": "-__builtin_inff()", "nan": '__builtin_nanf("")'}
-    return special.get(str(value)) or literal(tree.Literal(element, value, at=None))  # type: ignore[arg-type]
+    return special.get(str(value)) or literal(tree.Literal(element, value, at=None))  # ty: ignore[invalid-argument-type]

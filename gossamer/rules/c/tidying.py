@@ -24,7 +24,7 @@ def rewritten[Part](part: Part, change: Callable[[Piece], Piece | None]) -> Part
     elif isinstance(part, Piece):
         members: dict[str, Any] = {name: rewritten(value, change) for name, value in vars(part).items()}
         found = change(replace(part, **members))
-    result: Part = found
+    result: Part = found  # ty: ignore[invalid-assignment]
     return result
 
 

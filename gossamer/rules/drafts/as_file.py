@@ -198,7 +198,7 @@ class _Writer:
         bodies = [(line, column) for line, _, column, _ in code.co_positions() if line and column]
         for n in ast.walk(tree):
             if isinstance(n, ast.Lambda) and n.lineno == code.co_firstlineno and bodies:
-                if (n.lineno, n.col_offset) < max(bodies) < (n.end_lineno, n.end_col_offset):
+                if (n.lineno, n.col_offset) < max(bodies) < (n.end_lineno, n.end_col_offset):  # ty: ignore[unsupported-operator]
                     scope = {**scope, **function.__globals__, **dict(_enclosed(function))}
                     self._add_names_in(text := ast.unparse(n), scope)
                     return f"({text})"

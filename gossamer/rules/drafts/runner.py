@@ -131,7 +131,7 @@ class Runner:
             vars(self._draft)[name] = np.array(value, np.int64) if isinstance(value, tuple) else value
             vars(self._draft).update({name: np.float32(value)} if is_float else {})
         self._renew([*self._kept, *self._scratch])
-        self._draft.__init__()  # type: ignore[misc]
+        self._draft.__init__()
         access.write_back()
         access.arrays = {}
 

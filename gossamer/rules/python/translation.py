@@ -360,6 +360,6 @@ def _placed[Node: ast.AST](node: Node, at: ast.AST) -> Node:
     while line and waiting:
         if not hasattr(part := waiting.pop(), "lineno"):
             if isinstance(part, ast.expr | ast.stmt):
-                vars(part).update(lineno=line, end_lineno=line, col_offset=0, end_col_offset=0)
+                vars(part).update(lineno=line, end_lineno=line, col_offset=0, end_col_offset=0)  # ty: ignore[missing-attribute]
             waiting += ast.iter_child_nodes(part)
     return node

@@ -48,7 +48,7 @@ def is_rules(value: Any) -> bool:
 
 BUILTINS: Final[dict[str, Any]] = {
     function.__name__: function for function in (abs, bool, divmod, float, int, len, max, min, range, sum)
-} | {"round": lambda x, digits=None: round(x, None if digits is None else max(-_BITS_MAX, digits))}
+} | {"round": lambda x, digits=None: round(x, None if digits is None else max(-_BITS_MAX, digits))}  # ty: ignore[no-matching-overload]
 _DECLARE: Final = {
     name: getattr(declare, name) for name in ("Array", "f32", "kept", "option", "rounds", "scratch", "u16", "u32")
 }

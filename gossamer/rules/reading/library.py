@@ -123,7 +123,7 @@ def _square(call: Arguments) -> Expr:
 def _float(call: Arguments) -> Expr:
     written = call.text("x")
     if isinstance(written, ast.Constant) and written.value in ("inf", "-inf", "nan"):
-        return tree.Literal("f32", float(written.value), at=call.at)
+        return tree.Literal("f32", float(written.value), at=call.at)  # ty: ignore[invalid-argument-type]
     return call.typer.to_float(call.single("x", "write .astype(f32)"))
 
 

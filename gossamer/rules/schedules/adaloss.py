@@ -12,9 +12,6 @@ therefore also offer the best loss and a moving average as references. Their cod
 ever, whereas ours stops lowering the rate when the list ends. SPEC.md 8 defines the arithmetic.
 """
 
-# mypy does not know the types of declared fields.
-# mypy: disable-error-code="no-any-return"
-
 from gossamer.rules import Rules, f32, finite, kept, option, rounds, u32
 
 # The values of `reference`, as the experiment image stores them.

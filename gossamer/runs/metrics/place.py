@@ -69,11 +69,11 @@ def measured(
 ) -> Iterator[Place]:
     """Enter a place; yield one whose rows have the callbacks' results, too. `engine` is that of the place."""
     with ExitStack() as stack:
-        stack.enter_context(place)
+        stack.enter_context(place)  # ty: ignore[invalid-argument-type]
         twin = None
         if callbacks and where != "sim":
             twin_engine = "native" if native.available() else "numpy"
-            twin = stack.enter_context(twin_sim.open_place(job, "sim", twin_engine, folder, workload=workload))
+            twin = stack.enter_context(twin_sim.open_place(job, "sim", twin_engine, folder, workload=workload))  # ty: ignore[invalid-argument-type]
         stopping = stopping or Stopping()
         yield _Measured(place, twin, Inference(job, engine), callbacks, tell, folder, stopping) if callbacks else place
 

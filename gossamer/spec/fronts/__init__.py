@@ -112,7 +112,7 @@ class FrontEnd(ABC):
 
 def front_class(kind: Front) -> type[FrontEnd]:
     """Return the class of a front end."""
-    return implementation(FrontEnd, kind)  # type: ignore[type-abstract]
+    return implementation(FrontEnd, kind)
 
 
 def remove_mean(values: F32) -> tuple[F32, F32]:

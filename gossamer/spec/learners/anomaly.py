@@ -66,7 +66,7 @@ def score(samples: U8, features: U8) -> int:
 
 def own_scores(samples: U8) -> list[int]:
     """Return each sample's score against the others."""
-    return [score(np.delete(samples, place, 0), row) for place, row in enumerate(samples)]
+    return [score(np.delete(samples, place, 0), row) for place, row in enumerate(samples)]  # ty: ignore[invalid-argument-type]
 
 
 def limit(samples: U8) -> int:

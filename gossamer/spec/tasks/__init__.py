@@ -115,4 +115,4 @@ class TaskDefinition(ABC):
 @cache
 def task_of(task: Task) -> type[TaskDefinition]:
     """Return the class that defines a task; `Model.objective` is its instance for a model."""
-    return implementation(TaskDefinition, task)  # type: ignore[type-abstract]
+    return implementation(TaskDefinition, task)

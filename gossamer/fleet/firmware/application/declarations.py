@@ -80,7 +80,7 @@ class _Reader:
                     members = list(self.read(code, inside, start - 1))
                     yield from (member for member in members if "static" in member.words)
                     name = record[2] or f"anonymous{inside}"
-                    self._types[name] = _layout(record[1], [one.type for one in members if "static" not in one.words])
+                    self._types[name] = _layout(record[1], [one.type for one in members if "static" not in one.words])  # ty: ignore[invalid-assignment]
                     head = f"{head[: record.start()]} {name} "
                     continue
                 if not _NAMESPACE.search(head) and _awaits_values(head):
@@ -107,7 +107,7 @@ class _Reader:
                 whole = element._replace(size_bytes=element.size_bytes * self._count(lengths, values))
                 self._constants[f"sizeof_{name}"] = whole.size_bytes
                 if "typedef" in words:
-                    self._types[name] = whole
+                    self._types[name] = whole  # ty: ignore[invalid-assignment]
                 else:
                     yield _Declared(name, whole, offset, words, bool(is_constant))
 

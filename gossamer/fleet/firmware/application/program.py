@@ -194,5 +194,5 @@ def _value(node: ast.expr, constants: Mapping[str, int]) -> int:
         case ast.BinOp(left, ast.LShift(), right):  # A huge shift overflows instead of filling the memory.
             return int(math.ldexp(_value(left, constants), _value(right, constants)))
         case ast.BinOp(left, operation, right):
-            return int(_OPERATORS[type(operation)](_value(left, constants), _value(right, constants)))
+            return int(_OPERATORS[type(operation)](_value(left, constants), _value(right, constants)))  # ty: ignore[invalid-argument-type]
     raise ValueError("not a constant")

@@ -154,6 +154,6 @@ def _frame_bytes(body: str, constants: Mapping[str, int]) -> int:
             scopes.pop()
         else:
             lengths = (number_of(length, constants) or 0 for length in re.findall(r"\[([^\]]+)\]", found[2]))
-            scopes[-1] += TYPE_BYTES[found[1]] * math.prod(lengths)
+            scopes[-1] += TYPE_BYTES[found[1]] * math.prod(lengths)  # ty: ignore[invalid-argument-type]
             most_bytes = max(most_bytes, sum(scopes))
     return most_bytes

@@ -76,7 +76,7 @@ def take_learning(run: Recorded, project: Path, shard_size: int, *, is_blank: bo
         )
     allowed = FleetConfig.model_fields["train"].annotation
     assert allowed is not None
-    train = tables["train"] = {key: value for key, value in tables["train"].items() if key in allowed.model_fields}
+    train = tables["train"] = {key: value for key, value in tables["train"].items() if key in allowed.model_fields}  # ty: ignore[missing-attribute]
     if epochs := experiment.train.local_epochs:
         train["local_steps"] = min(epochs * math.ceil(shard_size / experiment.train.batch), 0xFFFF)
         notes.append(f"boards count no epochs, so train.local_steps is {train['local_steps']}")

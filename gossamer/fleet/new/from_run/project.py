@@ -150,7 +150,7 @@ def _of_samples(
     boards = [_mixed(thinned(places, samples.y, most)) for places in samples.boards]
     tests = thinned(samples.tests, samples.y, TESTS_MAX, is_test=True)
     (fleet_file.parent / DATA).mkdir()
-    options["traces"] |= form.write(fleet_file.parent, classes, boards, tests)
+    options["traces"] |= form.write(fleet_file.parent, classes, boards, tests)  # ty: ignore[unsupported-operator]
     fit = draft.finish(given, is_blank)
     if with_samples:
         write_samples(fleet_file, given, _rehearsed(given, form))

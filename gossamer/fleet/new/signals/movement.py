@@ -132,7 +132,7 @@ def _irregular(shape: _Shape, rate_hz: int, rng: np.random.Generator) -> F64:
     hz = np.fft.rfftfreq(2 * length, 1 / rate_hz)
     gain = 1 / (1 + (hz / _log_uniform(_CORNER_HZ, count, rng)) ** rng.uniform(1, 4, (count, 1, 1)))
     spectrum = rng.standard_normal((count, channels, 2 * len(hz)), np.float32).view(np.complex64)
-    return _normalized(np.fft.irfft(gain * spectrum)[..., :length])
+    return _normalized(np.fft.irfft(gain * spectrum)[..., :length])  # ty: ignore[invalid-argument-type]
 
 
 def _periodic(shape: _Shape, rate_hz: int, rng: np.random.Generator) -> F64:

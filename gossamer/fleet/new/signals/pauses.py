@@ -54,7 +54,7 @@ def find_movements(readings: F64, rate_hz: float, is_hurried: bool = False) -> l
     is_usual = (np.maximum(lengths / median, median / lengths) <= _LENGTH_RATIO) & ~is_cut_off
     if median > EVENT_MAX_S * rate_hz or lengths[is_usual].sum() < _USUAL_SHARE_MIN * lengths.sum():
         return []
-    return [Movement(int(first), int(end), bool(usual)) for (first, end), usual in zip(spans, is_usual, strict=True)]
+    return [Movement(int(first), int(end), bool(usual)) for (first, end), usual in zip(spans, is_usual, strict=True)]  # ty: ignore[not-iterable]
 
 
 def _activity(readings: F64, span: int) -> F64:

@@ -85,7 +85,7 @@ def board_score(fleet: Fleet, given: Given, trace: Trace) -> Score:
     answers = Answers()
     for ms, probabilities in zip(windows.last_ms.tolist(), _probabilities(given, inputs), strict=True):
         likeliest = int(probabilities.argmax())
-        confidence = float(probabilities[likeliest])
+        confidence = float(probabilities[likeliest])  # ty: ignore[invalid-argument-type]
         label = likeliest if confidence >= fleet.own.unknown_below else UNKNOWN
         answers.append(Event(0, Line.WINDOW, ms, (label, confidence, 1), more=(0.0, likeliest, UNKNOWN)))
     return judge_boards(fleet, [trace], [answers], int(trace.ms[-1]), sure=0.0)[0]

@@ -54,7 +54,7 @@ def resting_windows(plan: Plan, rng: np.random.Generator) -> Iterator[tuple[F64,
 def between_rests(plan: Plan, readings: F64, poses: Sequence[F64], count: int, rng: np.random.Generator) -> F64:
     """Put `count` readings of made-up rest before and after a recording, in two poses."""
     before, after = (
-        eased(plan.sensor.rest(pose, count, rng), edge, max(0, int(rng.uniform(-0.1, 0.25) * plan.window)))
+        eased(plan.sensor.rest(pose, count, rng), edge, max(0, int(rng.uniform(-0.1, 0.25) * plan.window)))  # ty: ignore[invalid-argument-type]
         for pose, edge in zip(poses, readings[[0, -1]], strict=True)
     )
     return np.concatenate([before[::-1], readings, after])

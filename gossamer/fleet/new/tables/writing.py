@@ -40,7 +40,7 @@ def write_table(
         writer.writerow(map(as_cell, [*features, column]))
         # The text of a float32 is the shortest one that gives the same bits again.
         cells = map(str, labels) if isinstance(labels, np.ndarray) else map(as_cell, labels)
-        writer.writerows([*map(str, row), cell] for row, cell in zip(x, cells, strict=True))
+        writer.writerows([*map(str, row), cell] for row, cell in zip(x, cells, strict=True))  # ty: ignore[invalid-argument-type]
 
 
 def write_tables(fleet_file: Path, tables: BoardTables) -> None:

@@ -110,7 +110,7 @@ def _labels_per_class(request: ImportRequest, fleet: Fleet | None) -> int:
         raise RunError("is 0, so the boards would know no class", "--labels", fix)
     if request.labels is not None:
         return request.labels
-    return (fleet and fleet.own.traces.labels_per_class) or _LABELS
+    return (fleet and fleet.own.traces.labels_per_class) or _LABELS  # ty: ignore[invalid-explicit-return]
 
 
 def _is_fleet_file(path: Path) -> bool:

@@ -124,7 +124,7 @@ class Cutter:
     def _is_asked(self, one: Found) -> bool:
         pattern = self._target.fleet and self._target.fleet.own.traces.files
         name = one.entry.path.name
-        return fnmatchcase(name.casefold(), pattern.casefold()) if pattern else name != "info.labels"
+        return fnmatchcase(name.casefold(), pattern.casefold()) if pattern else name != "info.labels"  # ty: ignore[missing-union-attribute]
 
     def _recordings(self, files: Sequence[Found]) -> list[Found]:
         found = [one for one in files if one.kind in self._target.sense.value and self._is_asked(one)]
@@ -167,7 +167,7 @@ class Cutter:
     def _unmarked(self, whole: Example, where: str, is_alone: bool) -> list[Example]:
         """Return the utterances of a voice memo, and any other file as one example."""
         target, own, name = self._target, self._target.fleet and self._target.fleet.own, whole.name
-        is_event = not target.is_state and name in (target.classes or (name,)) and not (own and own.background == name)
+        is_event = not target.is_state and name in (target.classes or (name,)) and not (own and own.background == name)  # ty: ignore[missing-union-attribute]
         if target.sense is not Sense.SOUND or name is None or not is_event:
             return [whole]
         has_several = self._has_several_events(whole.values)

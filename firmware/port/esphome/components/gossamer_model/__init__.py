@@ -118,7 +118,7 @@ FINAL_VALIDATE_SCHEMA = _final_validate
 
 def _encoding_to_code(encoding: Encoding) -> cg.RawExpression:
     pairs = zip(encoding.scales, encoding.zero_points, strict=True)
-    channels = ", ".join(f"{{{scale.hex()}f, {zero_point}}}" for scale, zero_point in pairs)
+    channels = ", ".join(f"{{{scale.hex()}f, {zero_point}}}" for scale, zero_point in pairs)  # ty: ignore[missing-union-attribute]
     kind = f"gossamer_model::Encoding::{encoding.type.upper()}"
     return cg.RawExpression(f"gossamer_model::Encoding{{{kind}, {{{channels}}}, {encoding.stride}}}")
 
