@@ -104,7 +104,6 @@ def test_boards_whose_serial_numbers_are_none_of_their_own_are_known_by_their_ma
         assert assign(ports, {0: "02:00:00:00:00:bb"}, 1)[0].path == str(tmp_path / "c")
 
 
-@pytest.mark.long
 def test_ports_are_listed_again_if_a_device_goes_away_meanwhile(monkeypatch: pytest.MonkeyPatch) -> None:
     board = Listed("/dev/ttyACM0", "34:85:18:AA:BB:CC", "1-4", 0x303A)
     vanished = TypeError("int() can't convert non-string with explicit base")  # pyserial could not read idVendor
@@ -116,14 +115,12 @@ def test_ports_are_listed_again_if_a_device_goes_away_meanwhile(monkeypatch: pyt
         find_ports()
 
 
-@pytest.mark.long
 def test_a_desk(tmp_path: Path) -> None:
     path = tmp_path / "boards.toml"
     path.write_text('[[board]]\nnode = 1\nserial = "AA"\n[[board]]\nnode = 0\nmac = "34-85-18-AA-BB-CC"\n')
     assert read_desk(path) == {1: "AA", 0: "34:85:18:aa:bb:cc"}
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "words"),
     [

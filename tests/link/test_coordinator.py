@@ -49,7 +49,6 @@ def connect(
 # --- a run as it should be -------------------------------------------------------------------------------------------
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("mtu_bytes", [64, 1024])
 def test_every_node_gets_its_shard_and_its_peers(mtu_bytes: int, tmp_path: Path) -> None:
     job = small_job(tmp_path, link={"mtu_bytes": mtu_bytes})

@@ -110,7 +110,6 @@ def test_a_node_that_fails_is_told_by_its_own_words(cluster: Cluster) -> None:
     assert told.nodes == (0,) and "FAULT (-15)" in told.what and "cause 9" in told.what
 
 
-@pytest.mark.long
 def test_a_flood_ends_with_the_node(cluster: Cluster) -> None:
     frame = pack_frame(Frame(MessageType.SEGMENT, 3, 0, 0, 9, b"x" * 900), KEY)
     cluster.line.noise = [(3, frame)] * 40_000
