@@ -1,11 +1,15 @@
-"""Count what is compared with tflite-micro, and say so at the end of the run."""
+"""Count what is compared with tflite-micro, and say so at the end of the run. Offer cheap builds."""
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 
 import pytest
+
+from tests.tflite.together import built_together
 
 
 @dataclass
@@ -26,6 +30,12 @@ _KEY = pytest.StashKey[Compared]()
 @pytest.fixture(scope="session")
 def compared(pytestconfig: pytest.Config) -> Compared:
     return pytestconfig.stash.setdefault(_KEY, Compared())
+
+
+@pytest.fixture
+def together(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    with built_together(monkeypatch) if getattr(request, "param", True) else nullcontext():
+        yield
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
