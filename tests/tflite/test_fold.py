@@ -21,6 +21,7 @@ from gossamer.codegen.passes.fold import fold
 from gossamer.codegen.passes.shapes import infer
 from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.single import int8, int32, litert, of_operators, plain, quantized, random_inputs, tflite_micro
+from tests.tflite.together import both_ways
 
 Array = NDArray[Any]
 SCALE, ZERO = 0.05, 3
@@ -385,7 +386,7 @@ def test_dilation_of_several_scales_is_left_to_lowering() -> None:
     assert len(kinds(graph)) == 3
 
 
-@pytest.mark.long
+@both_ways
 def test_the_c_of_what_is_folded_equals_tflite_micro_of_what_was() -> None:
     graphs = [
         dilated(SAME_AROUND, NONE),

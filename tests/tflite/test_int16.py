@@ -16,6 +16,7 @@ from tests.tflite.conftest import Compared
 from tests.tflite.layers import CLAMPS, windows
 from tests.tflite.reals import Drawn, draw_transpose_conv
 from tests.tflite.single import int8, int32, one_operator, quantized, random_inputs
+from tests.tflite.together import both_ways
 
 ROUNDS = 10
 
@@ -116,7 +117,7 @@ FAMILIES: dict[Callable[[Drawn, str], Graph], str] = {
 }
 
 
-@pytest.mark.long
+@both_ways
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.__name__)
 def test_operators_agree(family: Callable[[Drawn, str], Graph], compared: Compared) -> None:
     graphs = [family(Drawn(seed, 16), kind) for kind in FAMILIES[family].split() for seed in range(ROUNDS)]

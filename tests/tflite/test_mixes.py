@@ -21,6 +21,7 @@ from gossamer.codegen.quantization.quantizer import Mix, fitted, to_mixed
 from tests.tflite.agree import ours
 from tests.tflite.reals import real, small_net
 from tests.tflite.single import int32, of_operators, tflite_micro
+from tests.tflite.together import both_ways
 
 TYPES = (DType.INT8, DType.INT16, DType.FLOAT32)
 SHAPE = (1, 4, 4, 4)
@@ -114,7 +115,7 @@ def errors(graph: Graph, types: list[DType], end: DType) -> dict[str, float]:
     return result
 
 
-@pytest.mark.long
+@both_ways
 def test_every_operator_has_a_form_that_is_finer_than_int8() -> None:
     graph = every_kind()
     elsewhere = {"TILE", "SCAN"}  # tflite-micro lacks the first, and tests/onnx/test_loops.py has the second

@@ -22,6 +22,7 @@ from tests.tflite.agree import agree
 from tests.tflite.conftest import Compared
 from tests.tflite.moves import Move, all_moves, beyond_tflite_micro, move, tensor
 from tests.tflite.single import int8, int32, litert, of_operators, one_operator, random_inputs, tflite_micro
+from tests.tflite.together import both_ways
 
 Array = NDArray[Any]
 
@@ -71,7 +72,7 @@ def all_right(batch: Batch) -> dict[str, bool]:
     return dict.fromkeys((one.name for one in batch.moves), True)
 
 
-@pytest.mark.long
+@both_ways
 def test_moves(compared: Compared) -> None:
     """Ours, numpy's and tflite-micro's are one."""
     together = list(batches(all_moves()))
@@ -126,7 +127,7 @@ def resizes() -> Iterator[Graph]:
         yield of_operators(operators, [part.outputs[0] for part in parts])
 
 
-@pytest.mark.long
+@both_ways
 def test_resizing(compared: Compared) -> None:
     graphs = list(resizes())
     inputs = [random_inputs(graph, 3, seed) for seed, graph in enumerate(graphs)]

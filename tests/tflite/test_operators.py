@@ -34,6 +34,7 @@ from tests.tflite.conftest import Compared
 from tests.tflite.operators import COMPARISONS, TYPES, every_operator, graph_of, harmless_inputs, typed
 from tests.tflite.reals import detector
 from tests.tflite.single import Array, int8, int32, of_operators, plain, random_inputs
+from tests.tflite.together import both_ways
 
 I8, I16, F32 = DType.INT8, DType.INT16, DType.FLOAT32
 Case = tuple[Graph, list[list[Array]]]
@@ -182,7 +183,7 @@ def test_sine_and_cosine_err_by_less_than_an_ulp() -> None:
         assert (np.abs(found - exact) < np.spacing(np.abs(exact).astype(np.float32))).all()
 
 
-@pytest.mark.long
+@both_ways
 def test_detection() -> None:
     graphs = [
         detector(background=background, use_regular_nms=regular, detections_per_class=each, nms_score_threshold=least)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import numpy as np
-import pytest
 
 from gossamer.codegen.ir import Graph, Padding
 from gossamer.codegen.lower.padding import fold_padding
@@ -12,6 +11,7 @@ from tests.tflite.agree import agree
 from tests.tflite.cameras import Net, Sides
 from tests.tflite.conftest import Compared
 from tests.tflite.single import random_inputs
+from tests.tflite.together import both_ways
 
 SIDES = ((2, 0), (1, 2))
 
@@ -59,6 +59,6 @@ def test_a_pad_that_counts_is_kept() -> None:
         assert fold_padding(graph).operators == graph.operators
 
 
-@pytest.mark.long
+@both_ways
 def test_both_agree_with_tflite_micro(compared: Compared) -> None:
     agree([*folded(), *kept()], lambda graph: random_inputs(graph, 3), compared, "padding")

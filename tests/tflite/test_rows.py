@@ -117,7 +117,6 @@ def test_rows_make_room_for_fast_bytes() -> None:
     assert program.arena.peak_bytes + program.placement.fast_bytes <= 18_000
 
 
-@pytest.mark.long
 def test_the_command_says_what_runs_row_by_row(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, page = tmp_path / "net.tflite", tmp_path / "plan.html"
     model.write_bytes(write(inverted_residuals()))
@@ -170,7 +169,7 @@ def disagreeing(programs: Sequence[Program], graphs: Sequence[Graph], flags: Seq
     return wrong
 
 
-def check_under_sanitizers(seeds: Sequence[int] = range(20)) -> None:
+def check_networks(seeds: Sequence[int] = range(20), flags: Sequence[str] = CHECKED) -> None:
     graphs = [streamed(), of_all_kinds(False), of_all_kinds(True)]
     shares = [0, 0, 0, *((0, 0.5, 0, 1, 0.2)[seed % 5] for seed in seeds)]
     graphs += [camera_net(seed, is_real=seed % 4 == 3) for seed in seeds]
@@ -185,11 +184,16 @@ def check_under_sanitizers(seeds: Sequence[int] = range(20)) -> None:
     assert programs[0].layout.loops and programs[0].layout.state_bytes
     assert all(isinstance(call, Strip) for program in programs[1:3] for call in program.calls)
     assert any(each.layout.begin(call.inputs[0]) for each in programs for call in each.calls)  # in place
-    assert not (wrong := disagreeing(programs, graphs, CHECKED)), wrong
+    assert not (wrong := disagreeing(programs, graphs, flags)), wrong
+
+
+@pytest.mark.usefixtures("together")
+def test_a_few_networks_agree() -> None:
+    check_networks([1, 8], ())
 
 
 @pytest.mark.long
 @pytest.mark.slow
 def test_random_networks_agree_under_sanitizers() -> None:
-    done = run_checked("gcc", "-c", "from tests.tflite.test_rows import *; check_under_sanitizers()")
+    done = run_checked("gcc", "-c", "from tests.tflite.test_rows import *; check_networks()")
     assert done.returncode == 0, done.stderr[-4000:]

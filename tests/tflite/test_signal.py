@@ -25,6 +25,7 @@ from tests.tflite.conftest import Compared
 from tests.tflite.reals import Drawn
 from tests.tflite.signals import F32, I16, I32, U32, inputs_of
 from tests.tflite.single import int32, one_operator, plain
+from tests.tflite.together import both_ways
 
 SIZES = [1, 2, 3, 5, 8, 13, 21, 34, 40, 41]
 
@@ -48,7 +49,7 @@ def test_every_operator_is_drawn() -> None:
     assert {graph.operators[0].kind for graph in signals.one_of_each()} == {*supported_plain()} > {*SIGNAL_KINDS}
 
 
-@pytest.mark.long
+@both_ways
 def test_operators_agree(compared: Compared) -> None:
     graphs = [family(Drawn(size), size) for family in signals.ALWAYS_VALID for size in SIZES[::2]]
     agree([*graphs, signals.front_end()], inputs_of, compared, "signal operators")
@@ -86,7 +87,7 @@ def test_shortcuts_agree_on_both_sides_of_their_limits(compared: Compared) -> No
     agree(gains, inputs_of, compared, "signal operators")
 
 
-@pytest.mark.long
+@both_ways
 def test_frames_agree_where_they_are_valid() -> None:
     """Into the others tflite-micro writes nothing."""
     graphs = [family(Drawn(size), size) for family in signals.WAITING for size in SIZES]

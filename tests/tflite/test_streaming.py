@@ -146,9 +146,8 @@ def streamed(graph: Graph, rows: int | None = None) -> Graph:
     return stream(fold.fold(shapes.infer(graph)), rows, graph.name).graph
 
 
-@pytest.mark.long
-def test_random_models_either_stream_with_equal_outputs_or_are_refused() -> None:
-    originals = [*map(random_net, range(200)), *(random_graph(seed, kinds_to_draw()) for seed in range(900))]
+def streaming_equally(originals: list[Graph]) -> Counter[str]:
+    """Compare the models that are not refused, and count them by the first word of their names."""
     cases, counts = [], Counter[str]()
     for seed, original in enumerate(originals):
         try:
@@ -159,13 +158,25 @@ def test_random_models_either_stream_with_equal_outputs_or_are_refused() -> None
             continue
         counts[original.name.split("_")[0]] += 1
         cases.append((seed, write(original), write(graph), *signal(original, graph, seed)))
-    assert counts["test"] > 120 and counts["random"] > 30, counts
     expected = answers([(original, windows) for _, original, _, _, windows in cases])
     found = answers([(model, chunks) for _, _, model, chunks, _ in cases])
     few = cases[::8]
     compiled = ours([parse_model(case[2], "streaming") for case in few], [case[3] for case in few])
     for case, mine, theirs in zip(cases + few, found + compiled, expected + expected[::8], strict=True):
         assert_equal(mine, theirs, f"model {case[0]}")
+    return counts
+
+
+@pytest.mark.long
+def test_random_models_either_stream_with_equal_outputs_or_are_refused() -> None:
+    originals = [*map(random_net, range(200)), *(random_graph(seed, kinds_to_draw()) for seed in range(900))]
+    counts = streaming_equally(originals)
+    assert counts["test"] > 120 and counts["random"] > 30, counts
+
+
+@pytest.mark.usefixtures("together")
+def test_the_first_random_networks_stream() -> None:
+    assert streaming_equally([*map(random_net, range(40))])["test"] > 24
 
 
 @pytest.mark.long

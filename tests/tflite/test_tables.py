@@ -16,6 +16,7 @@ from gossamer.codegen.lower import Table, lower, q31
 from tests.tflite.agree import agree, call_of, describe, drawn_scale, drawn_zero_point, is_alias
 from tests.tflite.conftest import Compared
 from tests.tflite.single import int8, litert, one_operator, plain, quantized
+from tests.tflite.together import both_ways
 
 KINDS = ("ABS", "ELU", "HARD_SWISH", "LEAKY_RELU", "LOGISTIC", "QUANTIZE", "RELU", "RELU6", "TANH")
 COUNT = 40
@@ -79,7 +80,7 @@ def between_bytes(seed: int) -> Graph:
     return one_operator("QUANTIZE", [ends[0]], ends[1], Options())
 
 
-@pytest.mark.long
+@both_ways
 def test_bytes_without_a_sign(compared: Compared) -> None:
     def every(graph: Graph) -> list[list[NDArray[Any]]]:
         return [[EVERY.view(np.uint8) if graph.inputs[0].dtype is DType.UINT8 else EVERY]]
@@ -96,7 +97,7 @@ def test_hard_swish_with_a_factor_between_two_integers(compared: Compared) -> No
     agree([unary("HARD_SWISH", scale, 0, out, 0) for scale, out in scales], lambda _: [[EVERY]], compared, "tables")
 
 
-@pytest.mark.long
+@both_ways
 def test_looking_up(compared: Compared) -> None:
     agree([drawn(kind, 0) for kind in KINDS if kind != "QUANTIZE"], lambda _: [[EVERY]], compared, "tables")
 

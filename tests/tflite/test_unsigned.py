@@ -24,6 +24,7 @@ from gossamer.codegen.ir import (
 )
 from gossamer.codegen.quantization.unsigned import to_signed
 from tests.tflite.single import Array, int32, litert, of_operators, quantized, random_inputs, tflite_micro
+from tests.tflite.together import both_ways
 
 
 def uint8(name: str, shape: tuple[int, ...], scale: float, zero_point: int, data: Array | None = None) -> Tensor:
@@ -64,7 +65,7 @@ def test_outputs_are_those_of_the_original_less_128(weight_zero: int, steps: int
         assert np.abs(np.array([outputs[position] for outputs in signed], int) + 128 - expected).max() <= most
 
 
-@pytest.mark.long
+@both_ways
 def test_the_option_converts_and_reports(tmp_path: Path) -> None:
     model, raw = write(old_model(110)), np.random.default_rng(0).integers(0, 256, (20, 5, 5, 3))
     with pytest.raises(gs.GossamerError, match="uint8 model.*--quantize"):

@@ -18,6 +18,7 @@ from gossamer.codegen.program import Settings, compile_graph
 from tests.tflite.agree import agree
 from tests.tflite.conftest import Compared
 from tests.tflite.single import int8, int32, random_inputs
+from tests.tflite.together import both_ways
 
 schema = pytest.importorskip(
     "tflite_micro.tensorflow.lite.micro.python.schema_py_generated",
@@ -90,7 +91,7 @@ def joined(shape: tuple[int, int], begin: int, *, is_last: bool = True) -> Graph
 GRAPHS = (window, total, delays, shared)
 
 
-@pytest.mark.long
+@both_ways
 def test_equal_to_tflite_micro(compared: Compared) -> None:
     agree([make() for make in GRAPHS], lambda graph: random_inputs(graph, 25), compared, "variables")
 

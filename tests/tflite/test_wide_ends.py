@@ -10,6 +10,7 @@ from gossamer.codegen.program import compile_graph
 from tests.tflite.agree import agree, drawn_scale
 from tests.tflite.conftest import Compared
 from tests.tflite.single import int8, one_operator, plain, quantized, random_inputs
+from tests.tflite.together import both_ways
 
 FROM, TO = (DType.INT8, DType.INT16, DType.FLOAT32), (DType.INT8, DType.INT16, DType.INT32, DType.FLOAT32)
 
@@ -23,7 +24,7 @@ def end(name: str, dtype: DType, draw: np.random.Generator) -> Tensor:
     return Tensor(name, (1, 500), dtype, quantized(scale, zero_point))
 
 
-@pytest.mark.long
+@both_ways
 def test_conversions_agree(compared: Compared) -> None:
     graphs = []
     for seed in range(60):
