@@ -73,8 +73,8 @@ def _variants(name: str, model: onnx.ModelProto, arrays: list[Array], count: int
         yield Case(f"{name}/all inputs", model, arrays[:count], arrays[count:])
 
 
-def outcomes(chosen: Sequence[Case]) -> dict[str, str]:
-    """Return for each case "equal", "refused: ..." or "wrong: ..."."""
+def outcomes(chosen: Sequence[Case], *, in_c: bool = True) -> dict[str, str]:
+    """Return for each case "equal", "refused: ..." or "wrong: ...". Unless `in_c`, only tflite-micro runs them."""
     found: dict[str, str] = {}
     accepted: list[tuple[Case, Graph, Program]] = []
     for number, case in enumerate(chosen):
@@ -91,6 +91,11 @@ def outcomes(chosen: Sequence[Case]) -> dict[str, str]:
         for case, graph, _ in accepted
     ]
     answers = oracle.run_many([(write(graph), [given]) for (_, graph, _), given in zip(accepted, inputs, strict=True)])
+    if not in_c:
+        for (case, graph, _), answer in zip(accepted, answers, strict=True):
+            assert isinstance(answer, oracle.Answer), f"{case.name}: {answer}"
+            found[case.name] = _verdict(case, graph, answer.outputs[0], answer)
+        return found
     models = host.build([program for _, _, program in accepted], _FLAGS)
     for (case, graph, _), model, given, answer in zip(accepted, models, inputs, answers, strict=True):
         found[case.name] = _verdict(case, graph, model.invoke(given), answer)

@@ -72,7 +72,6 @@ def test_no_copy_of_a_held_out_sample_sets_a_range() -> None:
     assert not set(samples.calibrating % 40) & set(samples.held_out % 40)
 
 
-@pytest.mark.long
 def test_only_held_out_samples_judge_the_model(tmp_path: Path) -> None:
     """The model returns its input. The labels agree with it only for the samples that set the ranges."""
     x = normal(80, 2)
@@ -254,7 +253,6 @@ def test_a_chosen_precision_writes_a_ruined_model_with_a_warning(
     assert float(bars["x"]) > 35 and float(bars["gemm0"]) > 30 and float(bars["log4"]) < 3
 
 
-@pytest.mark.long
 def test_the_threshold(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command(sound(), tmp_path, normal(80, 16), "--min-snr", "25") == 0
     assert capsys.readouterr().err == ""
@@ -280,7 +278,6 @@ def test_packed_weights_are_judged_too(tmp_path: Path, capsys: pytest.CaptureFix
     assert "--weights" in warning and "--precision" not in warning
 
 
-@pytest.mark.long
 def test_labels_give_a_warning_where_the_ratio_does_not(tmp_path: Path) -> None:
     """The two classes differ by little, and share a large signal."""
     onnx.save(Net([1, 2]).then("Gemm", np.float32([[1, 0.002], [1, -0.002]]), transB=1).model(), tmp_path / "net.onnx")
@@ -297,7 +294,6 @@ def test_samples_for_which_the_float_model_fails(tmp_path: Path, capsys: pytest.
     assert mentions(warnings_in(capsys.readouterr().err), "data.npz", "NaN", "sqrt1")
 
 
-@pytest.mark.long
 def test_scores_beside_coordinates_get_a_warning(tmp_path: Path) -> None:
     model, data = (outside(f"quantizer/inputs/boxes_and_scores.{suffix}") for suffix in ("onnx", "npz"))
     done = gs.export(model, out=tmp_path, quantize=data, precision="int8")

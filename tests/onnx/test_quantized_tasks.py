@@ -7,7 +7,6 @@ from pathlib import Path
 
 import numpy as np
 import onnx
-import onnxruntime
 import pytest
 
 import gossamer as gs
@@ -26,7 +25,7 @@ from gossamer.codegen.quantization.tasks.finding import find_tasks
 from gossamer.codegen.quantization.tasks.task import Answers
 from gossamer.codegen.quantization.tasks.values import Values
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted
+from tests.onnx.nets import Net, converted, needs_runtime, session_of
 from tests.onnx.test_quantization_loss import dense, normal, sound, warnings_in
 from tests.onnx.test_quantized_sequences import both, grid
 
@@ -100,11 +99,10 @@ def test_classes_without_a_sample_are_named():
 
 
 def classified(x):
-    session = onnxruntime.InferenceSession(sound().model().SerializeToString())
+    session = session_of(sound().model())
     return np.array([session.run(None, {"x": one[None]})[0].argmax() for one in x])
 
 
-@pytest.mark.long
 def test_the_report_names_unscaled_samples_and_missing_classes(tmp_path):
     x = normal(400, 16)
     y = classified(x)
@@ -139,6 +137,7 @@ def weighing():
     return Net([1, 4]).then("Gemm", weights, transB=1).model(), x, x @ weights.T
 
 
+@needs_runtime
 @pytest.mark.long
 def test_a_precise_regression_gets_a_warning_and_auto_repairs_it(tmp_path):
     model, x, y = weighing()
@@ -150,7 +149,6 @@ def test_a_precise_regression_gets_a_warning_and_auto_repairs_it(tmp_path):
     assert ours < 1.1 * exact and not verdict.warnings
 
 
-@pytest.mark.long
 def test_a_regression_with_noisy_labels_stays_int8(tmp_path):
     model, x, y = weighing()
     _, verdict = quantized(model, tmp_path, "auto", x=x, y=y + 0.3 * normal(400, 1))
@@ -165,7 +163,6 @@ def test_advice_does_not_repeat_an_option(tmp_path):
     assert "remove a --pin" in warning and "--precision" not in warning
 
 
-@pytest.mark.long
 def test_an_autoencoder_needs_no_labels(tmp_path):
     basis = np.linalg.qr(normal(16, 2))[0]
     x = normal(300, 2) @ basis.T + 0.0005 * normal(300, 16)

@@ -54,7 +54,6 @@ def test_the_c_transforms_frames_as_numpy_does(samples: int, length: int, hop: i
     np.testing.assert_allclose(model.invoke([x[..., None]])[0], np.stack([spectra.real, spectra.imag], -1), atol=1e-5)
 
 
-@pytest.mark.long
 def test_they_compute_what_onnx_runtime_does() -> None:
     models = [
         stft(64, 64, 8),
