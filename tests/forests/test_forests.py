@@ -98,6 +98,15 @@ def test_scalers_are_taken_over(scaler: Any) -> None:
     assert equal, lines
 
 
+@pytest.mark.parametrize(("classes", "depth", "layout"), [(10, 8, "auto"), (10, 3, "code"), (3, 4, "table")])
+def test_small_forests(classes: int, depth: int, layout: str) -> None:
+    x, y = DIGITS[0], DIGITS[1] % classes
+    model = ensemble.RandomForestClassifier(3, max_depth=depth, random_state=0).fit(x[:400], y[:400])
+    ours, theirs = check.run_forest(compiled(model, layout=layout), x), model.predict_proba(x)
+    assert np.abs(ours.numbers - theirs).max() < 3e-7
+    assert (theirs.max(axis=1) - theirs[np.arange(len(x)), ours.classes]).max() < 1e-7
+
+
 @pytest.mark.long
 def test_missing_values() -> None:
     x, y = CELLS
@@ -187,7 +196,6 @@ def test_weighted_shares_stay_long() -> None:
     assert equal, lines
 
 
-@pytest.mark.long
 def test_a_limit_of_flash_leaves_the_code_out() -> None:
     model = ensemble.RandomForestClassifier(6, random_state=0).fit(*DIGITS)
     assert compiled(model).mixed and compiled(model, flash_limit_bytes=10_000).laid
@@ -248,7 +256,6 @@ def test_estimators_of_other_libraries() -> None:
         assert equal, lines
 
 
-@pytest.mark.long
 def test_check_finds_a_wrong_leaf() -> None:
     x, y = CELLS
     model = ensemble.RandomForestClassifier(5, max_depth=4, random_state=0).fit(x, y)
@@ -259,7 +266,6 @@ def test_check_finds_a_wrong_leaf() -> None:
     assert not found.equal and "classes differ; sample 0 is class" in found.lines[0]
 
 
-@pytest.mark.long
 def test_ties_are_told() -> None:
     """Two trees that disagree: which class the library takes is its rounding's choice."""
     x, y = CELLS
@@ -416,7 +422,6 @@ def test_other_numbers_are_warned_of(x: list, lost: int, tmp_path: Path, capsys:
     assert f"no int8 sample can reach {lost} of its leaves" in said if lost else not said
 
 
-@pytest.mark.long
 def test_the_chip_gets_an_index_where_it_pays() -> None:
     x, y = DIGITS[0][:, 26:30], DIGITS[1] % 2
     shallow = ensemble.GradientBoostingClassifier(max_depth=2, random_state=0).fit(x, y)
