@@ -143,6 +143,7 @@ def test_untrained_statistics_are_warned_of() -> None:
     assert mentions(warnings, "normalization '7' has", "no data")  # the one without a scale and offset
 
 
+@pytest.mark.long
 def test_nodes_train_only_the_head_of_a_pretrained_module(tmp_path: Path) -> None:
     net = pretrained(residual()).requires_grad_(False)
     net.out.requires_grad_(True)

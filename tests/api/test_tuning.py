@@ -249,6 +249,7 @@ def large(first_value: float = 0.0) -> dict[str, Any]:
     return sections(data={"x": x, "y": y}, model=[250, 2], experiment={"nodes": 2, "rounds": 1})
 
 
+@pytest.mark.long
 @shares_files
 def test_equal_arrays_are_stored_once_and_runs_stay_apart() -> None:
     with ThreadPoolExecutor(3) as pool:
@@ -341,6 +342,7 @@ def test_free_running_nodes_keep_the_weights_of_the_last_recorded_round() -> Non
     assert all(np.array_equal(gs.load(name).weights(), seen[3]) for name in ("cut", "pruned"))
 
 
+@pytest.mark.long
 def test_resuming_finds_the_newest_run_of_its_experiment() -> None:
     other_data = lasting(5)
     other_data["data"]["x"] = other_data["data"]["x"] + 1

@@ -35,6 +35,7 @@ def array_in(file: Path) -> bytes:
     return bytes(map(int, numbers.split(",")))
 
 
+@pytest.mark.long
 def test_the_library_has_the_fleet_of_its_folder_and_an_update_keeps_the_key_and_the_sketch(tmp_path: Path) -> None:
     library = write_library(tmp_path)
     sketch, sources = library / "examples/Learn/Learn.ino", library / "src/gossamer"

@@ -72,6 +72,7 @@ def test_a_project_names_no_draft(here, capsys):
     assert not any(b".gossamer-tmp-" in data for data in everything(here).values() if data)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("options", [[], ["--package=arduino"]], ids=["files", "package"])
 def test_generated_code(options, here):
     command = succeeding("codegen", zoo.get("digits_mlp").tflite, "--name=m", "--out=c", *options)

@@ -152,6 +152,7 @@ def contents():
     return {path: path.is_symlink() or path.read_bytes() for path in Path().rglob("*") if not path.is_dir()}
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("option", [pytest.param(one, marks=[pytest.mark.long] * (one in SLOW)) for one in GUARDED])
 def test_a_users_file_stops_the_command_before_it_writes(option, here, capsys):
     command, names = GUARDED[option]

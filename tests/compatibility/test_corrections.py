@@ -66,6 +66,7 @@ def faults(revision: int, options: str, place: str = "sim", has_stopped: bool = 
     return named(corrections_since(revision, Computed(experiment, place, has_stopped)))
 
 
+@pytest.mark.long(after=7)
 @pytest.mark.parametrize(("revision", "word", "affected", "spared"), CASES)
 def test_a_correction_affects_earlier_runs_with_its_options(revision, word, affected, spared):
     assert word in faults(revision - 1, affected)
@@ -119,7 +120,7 @@ def files_of(run: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in run.rglob("*") if path.is_file() and path.name != "weights.npy"}
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("archive", "file", "run", "place", "fault", "left"),
     [
@@ -206,6 +207,7 @@ def test_weights_are_not_used_with_data_that_are_read_differently(task):
     assert np.array_equal(gs.load(old.folder).predict(x, 0), expected)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("revision", "cached", "note"), [(11, 3, None), (10, 2, "Wi-Fi"), (5, 1, "older firmware")])
 def test_a_study_repeats_the_trials_that_a_correction_affects(revision, cached, note, capsys):
     wifi = {"radio.kind": "wifi", "energy.battery_mah": 5, "time.cycle_table": 3}
@@ -219,6 +221,7 @@ def test_a_study_repeats_the_trials_that_a_correction_affects(revision, cached, 
     assert f"{cached} of them cached" in said and (mentions(said, "repeated", note) if note else "repeated" not in said)
 
 
+@pytest.mark.long
 def test_a_trial_that_was_priced_by_a_former_default_is_not_taken_for_the_present_one(capsys):
     head = {"name": "s", "experiment": "tiny.toml", "seeds": 1, "references": False}
     gs.study({"study": head}, out="s", jobs=1, show=False)
@@ -259,6 +262,7 @@ def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, t
     assert main([*command, "--out", "new"]) == 0 and gs.load("new").experiment.experiment.pace == other
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("body", "kind", "is_affected"),
     [

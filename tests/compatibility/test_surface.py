@@ -127,6 +127,7 @@ def test_the_documented_surface_of_the_last_release_is_kept() -> None:
     }
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(("files", "names"), REMOVALS, ids=[" ".join(names) for _, names in REMOVALS])
 def test_a_removal_is_accepted_only_with_its_upgrade_step(files: dict[str, str], names: list[str]) -> None:
     items = surface(files)

@@ -62,6 +62,7 @@ CASES = {
 }
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize("topology", [RING, FULL], ids=["alone", "in groups"])
 @pytest.mark.parametrize("case", CASES)
 def test_means(case, topology, tmp_path):
@@ -122,6 +123,7 @@ def test_a_checkpoint_holds_the_weights_whichever_array_they_are_in(saved, tmp_p
         assert np.array_equal(place.weights().view(np.uint32), run(job, "numpy", tmp_path, 1)[1])
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("optimizer", [{}, {"momentum": 0.9}, {"optimizer": "adam"}], ids=["plain", "momentum", "adam"])
 @pytest.mark.parametrize(("batch", "steps", "lr"), [(1, 9, 1e30), (2, 1, 3.4e38), (16, 3, 1e30)])
 def test_a_diverged_perceptron_goes_back_to_the_weights_of_its_start(optimizer, batch, steps, lr, tmp_path):
@@ -144,6 +146,7 @@ ROBUST = {
 }
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("link", [{}, BAD_LINK], ids=["clean links", "bad links"])
 @pytest.mark.parametrize("case", ROBUST)
 def test_robust_merges_read_the_weights_as_they_were_sent(case, link, tmp_path):

@@ -67,6 +67,7 @@ def test_a_budget_is_met_by_every_node_and_the_run_learns() -> None:
     assert found.final_accuracy.min() > 0.9 and not found.warnings
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("sizes", "train", "epsilon", "steps"),
     [
@@ -92,6 +93,7 @@ def test_epsilon_follows_the_common_rate_and_the_steps(
     assert job.local_steps.tolist() == [steps if size else 0 for size in sizes]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ["numpy", "native"])
 def test_nodes_sample_at_the_rate_that_is_accounted_for(engine: str) -> None:
     """A node's samples are all alike and all clipped, so the distance that it moves counts those that it took."""
@@ -120,7 +122,7 @@ def test_the_modelled_work_grows_with_the_shard() -> None:
     assert large == pytest.approx(steps((200, 200), 64)[0], rel=0.05)
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize("budget", [3.0, 0.05, 500.0])
 def test_the_noise_is_the_least_that_meets_the_budget(budget: float) -> None:
     spending = Spending(90, 16, 150)
@@ -143,6 +145,7 @@ def test_the_example_of_the_manual_reaches_its_accuracy() -> None:
     assert f"{np.mean(scores):.0f} % at epsilon 3" in (root / "docs/experiments/private-training.md").read_text("utf-8")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("key", "value"),
     [("data.validation", 0.3), ("data.validation", 0.2), ("policy.success", "sender"), ("policy.success_base", 2.0)],
@@ -177,6 +180,7 @@ def test_free_running_nodes_learn_privately_over_the_smallest_frames() -> None:
     assert found.final_accuracy.min() > 0.9
 
 
+@pytest.mark.long
 def test_only_a_repeatable_run_is_resumed() -> None:
     secret = {"train.dp_noise": 2.0}
     assert run(secret, "secret", stop_at=0.5).rounds < 10
@@ -224,6 +228,7 @@ def test_samples_on_several_nodes_are_warned_of() -> None:
     assert mentions(warning, "200 samples", "3.69", "2e-05", "data.samples_per_node")
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("options", "named"),
     [

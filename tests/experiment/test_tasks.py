@@ -66,6 +66,7 @@ def all_targets(job: Job) -> list[Any]:
 # --- targets ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("form", ["csv", "csv with commas", "npz", "npz by name", "parquet", "parquet with lists"])
 def test_targets_reach_the_nodes_in_their_own_units(form: str) -> None:
     data: dict[str, Any] = {"label": ["u", "v"]}

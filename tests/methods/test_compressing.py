@@ -92,6 +92,7 @@ def test_power_gossip_needs_a_side_as_long_as_any_tensors(model: dict[str, Any],
     assert (tight.x == run(tmp_path, "power_gossip", model=model).x).all()
 
 
+@pytest.mark.long
 def test_power_gossip_keeps_the_mean_with_few_bits_and_with_equal_layers(tmp_path: Path) -> None:
     starts = np.random.default_rng(1).uniform(0.1, 1, (5, 39))
     starts[:, :8] = starts[0, :8]

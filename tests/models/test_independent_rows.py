@@ -104,6 +104,7 @@ CLOCKS = {
 }
 
 
+@pytest.mark.long(after=2)
 @every_command
 @pytest.mark.parametrize("order", [ROW, ROW[::-1], SHUFFLED], ids=["forwards", "backwards", "shuffled"])
 @pytest.mark.parametrize("clock", CLOCKS)
@@ -145,6 +146,7 @@ def test_persons_who_occur_once_are_no_logs_of_their_own():
     assert by_new(NOISE).tested == set(range(320, 400))
 
 
+@pytest.mark.long(after=1)
 @every_command
 def test_duplicate_rows_stay_on_one_side(command):
     write("t.csv", "a,b,c,label", NOISE[SHUFFLED // 4], COIN[SHUFFLED // 4])
@@ -170,6 +172,7 @@ def test_a_parquet_file_has_clocks_and_persons_too():
     assert not shared(by_run(TRAITS, file="t.parquet"), PERSON)
 
 
+@pytest.mark.long(after=1)
 @every_command
 @pytest.mark.parametrize(
     ("name", "ids"), [("patient_id", NAMES), ("subject#", PERSON + 100), ("who", NAMES), ("tree", 3 * PERSON)]
@@ -181,6 +184,7 @@ def test_repeated_persons_are_tested_unseen(command, name, ids):
     assert f"8 of the 40 specimens in {name}" in parts.which and sum(PERSON[list(parts.tested)] % 2) == 40
 
 
+@pytest.mark.long(after=1)
 @every_command
 def test_persons_who_come_back_at_the_end_of_a_log_are_tested_unseen(command):
     write("t.csv", "a,b,c,when,user,label", TRAITS, CLOCKS["when"], NAMES, PERSON % 2)
@@ -199,6 +203,7 @@ def test_four_persons_give_one_of_each_class_to_the_test(command):
     assert not shared(parts, PERSON % 4) and len(parts.tested) == 200
 
 
+@pytest.mark.long
 def test_persons_with_several_classes_are_held_out_only_if_that_matters():
     own_rule = (NOISE[:, 0] > 0) ^ (PERSON % 10 < 5)
     x = (np.column_stack([NOISE[:, 0], np.eye(10)[PERSON % 10]]) + RANDOM.normal(0, 0.01, (400, 11))).round(5)
@@ -209,6 +214,7 @@ def test_persons_with_several_classes_are_held_out_only_if_that_matters():
     assert by_run(x).which == "a random 20 %"
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("seed", range(4))
 def test_chance_does_not_make_persons_matter(seed):
     write("t.csv", "a,b,c,user,label", NOISE, PERSON % 16, np.random.default_rng(seed).integers(2, size=400))
@@ -226,6 +232,7 @@ def test_numbered_persons_are_found_beside_a_noisy_target():
     assert not shared(by_new(TRAITS), PERSON)
 
 
+@pytest.mark.long(after=1)
 @every_command
 @pytest.mark.parametrize(("count", "column", "said"), [(6, "cow", "6 specimens in cow"), (40, "", "tight clusters")])
 @pytest.mark.parametrize("noise", [0.05, 0.002])
@@ -281,6 +288,7 @@ def test_persons_in_blocks_explain_why_neighbours_are_alike():
     assert not shared(by_run(TRAITS), PERSON)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("command", [by_run, by_new])
 def test_a_file_per_person_is_tested_unseen(command):
     for person in range(40):
@@ -289,6 +297,7 @@ def test_a_file_per_person_is_tested_unseen(command):
     assert not shared(parts, PERSON) and "8 of the 40 files" in parts.which
 
 
+@pytest.mark.long
 def test_a_few_takes_of_each_class_are_tested_unseen_but_a_few_boards_are_not():
     x = (np.eye(6)[PERSON % 6] + RANDOM.normal(0, 0.1, (400, 6))).round(5)
     for take in range(6):
@@ -308,6 +317,7 @@ def test_a_column_that_keeps_no_specimens_together_is_refused(names, said):
         job(specimen="who")
 
 
+@pytest.mark.long
 def test_nodes_keep_their_own_files_and_a_refusal_says_why_a_node_has_no_person():
     for person in range(40):
         write(f"in/{person}.csv", "a,b,c,label", TRAITS[person == PERSON], [person % 2] * 10)
@@ -319,6 +329,7 @@ def test_nodes_keep_their_own_files_and_a_refusal_says_why_a_node_has_no_person(
         job(partition="groups", group="patient", nodes=33)
 
 
+@pytest.mark.long
 def test_the_seeds_choose_the_persons():
     write("t.csv", "a,b,c,patient,label", TRAITS, NAMES, PERSON % 2)
 
@@ -330,6 +341,7 @@ def test_the_seeds_choose_the_persons():
     assert not shared(validated, PERSON) and not (validated.trained | validated.tested) & tested()
 
 
+@pytest.mark.long
 def test_a_search_validates_on_other_persons_and_times_than_it_trains_on():
     write("t.csv", "a,b,c,patient,label", TRAITS, NAMES, PERSON % 2)
     problem = problem_of()
@@ -338,6 +350,7 @@ def test_a_search_validates_on_other_persons_and_times_than_it_trains_on():
     assert rows_of(problem_of().validation.x, DRIFT) == set(range(256, 320))
 
 
+@pytest.mark.long(after=1)
 @every_command
 def test_the_options_overrule_the_rules(command):
     write("t.csv", "a,b,c,millis,batch,label", NOISE, CLOCKS["millis"], NAMES, COIN)
@@ -345,6 +358,7 @@ def test_the_options_overrule_the_rules(command):
     assert not shared(command(NOISE, specimen="Batch"), PERSON)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("command", "option"),
     [(by_run, 'data.hold_out = "{}"'), (by_fit, "--set data.hold_out={}"), (by_new, "--hold-out {}")],
@@ -358,6 +372,7 @@ def test_alike_neighbours_are_refused_until_the_option_is_written(command, optio
     assert command(x, hold_out="last").tested == set(range(320, 400))
 
 
+@pytest.mark.long
 def test_error_codes_hide_neither_a_log_nor_its_specimens():
     is_code = (RANDOM.random(400) < 0.03)[:, None]
     write("t.csv", "a,b,c,d,e,label", np.where(is_code, -9999, DRIFT[:, :2]), NOISE, ROW // 20 % 2)
@@ -399,6 +414,7 @@ SERIALS = {
 }
 
 
+@pytest.mark.long(after=4)
 @every_command
 @pytest.mark.parametrize("name", SERIALS)
 def test_what_gives_the_class_away_is_no_feature(command, name):
@@ -432,6 +448,7 @@ def test_no_error_advises_a_width_with_an_id():
         job(width=1)
 
 
+@pytest.mark.long
 def test_arrays_and_data_frames_follow_the_same_rules():
     pandas = pytest.importorskip("pandas")
 
@@ -450,6 +467,7 @@ def test_arrays_and_data_frames_follow_the_same_rules():
     assert mentions(run(frame, specimen=NAMES).test_rows, "8 of the 40 specimens")
 
 
+@pytest.mark.long
 def test_the_summary_and_the_report_say_which_rows_were_tested(capsys):
     write("t.csv", "a,b,c,patient,label", TRAITS, NAMES, PERSON % 2)
     Path("t.toml").write_text(dump(sections()))

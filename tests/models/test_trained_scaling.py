@@ -41,6 +41,7 @@ def first(tmp_path_factory):
     return run(tables(HERE, lr=0.05, local_steps=60), tmp_path_factory.mktemp("first") / "run")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("data", "train"), [({}, {}), ({"scaling": "none"}, {}), ({"scaling": "range"}, RAW)])
 @pytest.mark.parametrize(("option", "node"), [("weights", "mean"), ("node_weights", 1)])
 def test_weights_predict_the_same_at_another_site(first, option, node, data, train, tmp_path):
@@ -50,6 +51,7 @@ def test_weights_predict_the_same_at_another_site(first, option, node, data, tra
     assert is_raw == bool(train)
 
 
+@pytest.mark.long
 def test_the_scaling_survives_moved_folders_resuming_and_chains(first, tmp_path):
     source = shutil.copytree(first.folder, tmp_path / "source")
     run(tables(THERE, {"node_weights": source / "weights.npy"}), tmp_path / "second")
@@ -72,6 +74,7 @@ def test_a_run_that_began_with_another_scaling_keeps_it(first, tmp_path):
     assert np.array_equal(run(tmp_path / "run/experiment.toml", tmp_path / "run", resume=True).predict(X), before)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("option", ["weights", "node_weights"])
 def test_trained_weights_without_their_scaling_are_refused(first, option):
     with pytest.raises(gs.ExperimentError, match=r"no model\.npz.*data\.scaling"):
@@ -134,6 +137,7 @@ def test_a_scaling_that_the_weights_cannot_take_up_is_refused(first, changes, sa
         gs.check(tables(THERE, model, **changes))
 
 
+@pytest.mark.long
 def test_bytes_keep_their_divisor(tmp_path):
     x, y = load_digits(return_X_y=True)
 

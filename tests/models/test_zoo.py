@@ -58,7 +58,7 @@ def test_files_fit_together(name: str) -> None:
     assert [tensor.shape for tensor in graph.outputs] == [(1, entry.classes)]
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @needs_oracle
 @pytest.mark.parametrize("name", zoo.names())
 def test_equal_to_tflite_micro(name: str) -> None:

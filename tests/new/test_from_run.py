@@ -185,6 +185,7 @@ def test_boards_give_a_runs_answers_to_windows(model, is_turned, capsys):
     assert [score.told for score in teachers] == [36, 36] and (untaught.right, untaught.windows) == (18, 18)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("shape", "options", "expected"),
     [
@@ -210,6 +211,7 @@ def test_the_shape_of_a_sample_tells_windows_from_rows(shape, options, expected,
         assert fleet["features"] == 24 and list(map(float, rows_of("p/data/test.csv")[0][:-1])) in x.tolist()
 
 
+@pytest.mark.long
 def test_a_blank_project_has_the_layers_and_the_rate_and_a_method_keeps_its_name(capsys):
     run_on_table(train={"batch": 8, "local_epochs": 2, "lr": 0.2}, policy={"name": "fedprox"})
     assert mentions(new(capsys, "--blank"), "boards start blank", "the run's nodes reached")
@@ -231,6 +233,7 @@ def test_blank_boards_keep_a_scaling_that_is_the_same_for_all_features(scaling, 
         assert ((low + high) / 2, (high - low) / 6) == pytest.approx((x.mean(), x.std()), rel=0.05)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("policy", "bits", "is_noted"),
     [
@@ -269,6 +272,7 @@ def test_a_built_in_set_without_units_is_taken_as_it_is_and_thinned_to_fit(capsy
     assert 20 < keep < 600 and len(rows_of("p/data/board_0.csv")) < keep
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("tables", "options", "reason"),
     [

@@ -114,11 +114,13 @@ def write_waves(column, cells=None):
     return "fast.csv", "slow.csv", "--as", "states", "--rate", "50"
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("column", "cells"), [("", None), ("Label", None), ("unit", "g")])
 def test_recordings_with_a_label_or_a_file_per_class_need_no_option(new, column, cells):
     assert "Which" not in new(*write_waves(column, cells), terminals=BOTH)[0]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("column", ["mode", "activity"])
 def test_the_column_of_recordings_is_not_guessed(new, column):
     arguments = write_waves(column)
@@ -183,12 +185,14 @@ def write_doubtful():
     write("t.csv", "raw,noise,label", RAW, NOISE, np.random.RandomState(0).permutation(ROW // 4) + 100)
 
 
+@pytest.mark.long
 def test_a_script_is_refused_once_if_numbers_could_be_classes_or_a_quantity(new):
     write_doubtful()
     said, _ = new("t.csv", code=2)
     assert len(said.splitlines()) == 1 and mentions(said, "30 different", "100 to 129", "--as number", "--as classes")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("typed", "setting"), [("x\nNumber\n", 'target = "label"'), ("c\n", 'classes = ["100", ')])
 def test_a_terminal_is_asked_whether_numbers_are_classes(new, typed, setting):
     write_doubtful()

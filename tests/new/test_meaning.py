@@ -58,6 +58,7 @@ def write_log(clock, sensor, rng):
     return {name: values for name, values in columns.items() if name != clock}
 
 
+@pytest.mark.long(after=6)
 @pytest.mark.parametrize("seed", range(len(CLOCKS) + len(SENSORS)))
 def test_all_readers_find_the_clock_and_the_sensors_by_any_names(seed):
     rng = np.random.default_rng(seed)
@@ -124,6 +125,7 @@ def write_rows(layout, seed=0, per_class=8.0, per_person=0.4):
         write(f"in/{layout.format(kind=kind, person=person, take=take)}.csv", "a,b", rows)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("seed", "layout"), list(enumerate([*LAYOUTS, "{person}_{kind}_{take}"])))
 def test_rows_get_their_classes_in_any_layout_and_the_note_offers_the_others(seed, layout):
     write_rows(layout, seed, per_person=0.2)
@@ -169,6 +171,7 @@ def add_unrelated_files(rng):
     return [Path(name).name for name in names]
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize("seed", range(2 * len(LAYOUTS)))
 def test_unrelated_files_change_no_result(seed):
     is_signal = seed >= len(LAYOUTS)
@@ -216,6 +219,7 @@ def write_gestures(layout, seed=0):
         write(f"in/{path}.csv", "ax,ay,az", readings)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("seed", "layout"), list(enumerate([*LAYOUTS, "{kind}/session{take}/{person}"])))
 def test_recordings_get_their_classes_in_any_layout(seed, layout):
     write_gestures(layout, seed)
@@ -225,6 +229,7 @@ def test_recordings_get_their_classes_in_any_layout(seed, layout):
     assert {one.label for one in signals_in(label=option).recordings} == set(PERSONS)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     "layout", ["{split}/{person}/{kind}_{take}", "{kind}/{split}Set/{person}{take}", "{kind}/{person}_{split}_{take}"]
 )

@@ -11,6 +11,7 @@ from gossamer.native import CHECKED, FIRMWARE, executable
 from tests.node.tuned import TUNED, Cases
 
 
+@pytest.mark.long
 def test_tuned_training_equals_the_portable_code(tmp_path: Path) -> None:
     cases = Cases(tmp_path)
     assert not cases.differing(cases.run_here("-O0", *TUNED))

@@ -75,6 +75,7 @@ def translated(folder, text):
     return rules.load(rule(folder, text))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("ending", ["", AS_DRAFT], ids=["translated", "draft"])
 def test_arrays_arrive_as_they_were_sent(ending, engine, tmp_path):
@@ -88,6 +89,7 @@ def test_arrays_arrive_as_they_were_sent(ending, engine, tmp_path):
         np.testing.assert_allclose(found[(n + 1) % 4], wanted, rtol=1e-7)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("ending", ["", AS_DRAFT], ids=["translated", "draft"])
 def test_only_arrays_of_floats_are_quantized_and_each_by_its_own_scale(ending, engine, tmp_path):
@@ -107,6 +109,7 @@ class Mine(Rules):
     np.testing.assert_array_equal(found[:14], np.float32([1, 9, 0, 9, 1, 9, 1, 0, 1, 0, -100, 1001, -7, 0.3]))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_bytes_follow_the_real_lengths(engine, tmp_path):
     text = """
@@ -127,6 +130,7 @@ class Mine(Rules):
     assert result.metrics["bytes_sent"].tolist() == wanted
 
 
+@pytest.mark.long
 def test_time_and_energy_follow_the_real_lengths(tmp_path):
     text = """
 class Mine(Rules):
@@ -153,6 +157,7 @@ SETTINGS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", SETTINGS)
 def test_both_engines_have_equal_bits_and_counts(name, tmp_path):
     native, numpy = (run(tmp_path, SPARSE, engine=engine, **SETTINGS[name]) for engine in ENGINES)
@@ -163,7 +168,7 @@ def test_both_engines_have_equal_bits_and_counts(name, tmp_path):
     assert 8 < merged < 32 if name in ("lost frames", "a limit on the norm") else merged == 32
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "name"), [(SPARSE, "lost frames"), (SPARSE, "liars"), (MIXED, "plain")], ids=list("abc")
 )
@@ -182,6 +187,7 @@ def test_emulated_nodes_have_the_same_bits(text, name, tmp_path):
     assert counted(emulated) == counted(simulated)
 
 
+@pytest.mark.long
 def test_free_running_nodes_and_answers_carry_arrays(tmp_path):
     free = run(tmp_path, MIXED, experiment={"pace": "free"})
     assert free.metrics["messages_merged"].sum() >= 8
@@ -209,6 +215,7 @@ class Mine(Rules):
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_vector_of_the_models_size_travels_as_a_model(engine, tmp_path):
     model = run(tmp_path, ONE_VECTOR.format(packed="self.w.copy()"), engine=engine, policy={"bits": 8})
@@ -223,6 +230,7 @@ def test_a_vector_of_the_models_size_travels_as_a_model(engine, tmp_path):
         assert set(other.metrics["bytes_sent"].flat) == {2 * (FRAME_BYTES + 8 + 10 + 4 + count)}
 
 
+@pytest.mark.long
 def test_lists_of_messages_may_differ_in_length(tmp_path):
     text = """
 class Mine(Rules):
@@ -250,6 +258,7 @@ def test_buffers_are_sized_by_the_bounds(tmp_path):
     assert [bound.size for bound in plan("np.concatenate([self.w, self.start])").arrays] == [2000]
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("share", "merge", "words"),
     [
@@ -281,6 +290,7 @@ def test_what_cannot_be_translated_names_its_cause(share, merge, words, tmp_path
     assert mentions(str(caught.value), *words)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_draft_sends_any_number_of_arrays_of_any_shape(engine, tmp_path):
     text = """
@@ -304,6 +314,7 @@ class Mine(Rules):
     assert run(tmp_path, text + AS_DRAFT, engine=engine).weights(0)[:3].tolist() in ([2, 23, 1], [4, 23, 1])
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize(
     ("packed", "words"),
@@ -319,6 +330,7 @@ def test_a_message_that_cannot_be_sent_stops_the_run_with_its_cause(packed, word
         assert result.metrics["messages_merged"].sum() == 16
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("ending", ["", AS_DRAFT], ids=["translated", "draft"])
 def test_a_lie_that_would_change_nothing_is_refused(ending, engine, tmp_path):
@@ -339,6 +351,7 @@ class Mine(Rules):
     assert honest.metrics["messages_merged"].all()
 
 
+@pytest.mark.long
 def test_a_draft_without_a_weight_field_is_told_so(tmp_path):
     text = "\nclass Mine(Rules):\n    def share(self):\n        self.pack(self.w, self.w)\n"
     with pytest.raises(gs.GossamerError, match="weight field"):

@@ -40,7 +40,7 @@ def assert_same_weights(translated, parent, folder, engine, **sections):
     assert all(np.allclose(got.extra[name], wanted.extra[name], atol=1e-5) for name in got.extra)
 
 
-@pytest.mark.long(after=4)
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("name", sorted(METHODS, key=lambda name: name not in ("push_sum", "jwins")))
 def test_a_published_method_gives_the_same_weights_as_python(name, engine, tmp_path):
@@ -48,6 +48,7 @@ def test_a_published_method_gives_the_same_weights_as_python(name, engine, tmp_p
     assert_same_weights(name, parent, tmp_path, engine, **NEEDS.get(name, {}))
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("source", ["pull_segments.py:PullSegments", "one_peer.py:OnePeer"])
 def test_an_example_gives_the_same_weights_as_python(source, engine, tmp_path):
@@ -67,6 +68,7 @@ class Parent(Rules):
 """
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_draws_are_those_of_the_translated_class(engine, tmp_path):
     assert_same_weights(rule(tmp_path, DRAWS + UNTRANSLATED, "Parent"), DRAWS, tmp_path, engine)
@@ -91,11 +93,13 @@ class Parent(Rules):
 """
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_arrays_keep_their_shapes_types_and_views_as_in_the_translated_class(engine, tmp_path):
     assert_same_weights(rule(tmp_path, DECLARED + UNTRANSLATED, "Parent"), DECLARED, tmp_path, engine)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_values_that_do_not_fit_a_declared_array_replace_it(engine, tmp_path):
     body = """
@@ -108,6 +112,7 @@ def test_values_that_do_not_fit_a_declared_array_replace_it(engine, tmp_path):
     assert simulate(draft(tmp_path, body), tmp_path / "run", engine).weights(0)[:2].tolist() == [1 / 16, 6]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_node_reads_only_the_own_attributes_of_another(engine, tmp_path):
     body = """
@@ -140,6 +145,7 @@ class Parent(Rules):
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_schedule_as_python_works_beside_a_translated_policy(engine, tmp_path):
     file = rule(tmp_path, LOSS + UNTRANSLATED).removesuffix("Mine")
@@ -150,6 +156,7 @@ def test_a_schedule_as_python_works_beside_a_translated_policy(engine, tmp_path)
     assert np.allclose(weights_of(got), weights_of(wanted), rtol=0, atol=1e-6)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_class_has_pythons_values_and_names_of_its_own(engine, tmp_path):
     body = """
@@ -177,6 +184,7 @@ def test_a_class_has_pythons_values_and_names_of_its_own(engine, tmp_path):
     assert run.weights(0)[:9].tolist() == [-4, -2, 7, 0.5, 8, 3, 5, 1, -8]
 
 
+@pytest.mark.long
 def test_an_init_is_not_lost_in_translation(tmp_path):
     text = """
     class Mine(Rules):
@@ -194,6 +202,7 @@ def test_an_init_is_not_lost_in_translation(tmp_path):
     assert not simulate(source, tmp_path / "earlier", "numpy", policy={"hash": recorded}).untranslated
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     "text",
     [
@@ -211,6 +220,7 @@ def test_a_method_counts_however_the_class_got_it(text, tmp_path):
         load(source)
 
 
+@pytest.mark.long
 def test_super_gives_the_default_merge(tmp_path):
     text = """
     class Parent(Rules):
@@ -236,6 +246,7 @@ def test_super_gives_the_default_merge(tmp_path):
     assert np.allclose(got, wanted, rtol=0, atol=1e-6)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize(("values", "gap"), [("self.w", 5), ("self.w[:]", 5), ("self.w + 1", 0)])
 def test_gaps_hold_the_weights_only_in_a_message_of_weights(values, gap, engine, tmp_path):
@@ -253,6 +264,7 @@ def test_gaps_hold_the_weights_only_in_a_message_of_weights(values, gap, engine,
     assert simulate(draft(tmp_path, body), tmp_path / "run", engine).weights(0)[1] == gap
 
 
+@pytest.mark.long
 def test_a_misspelt_name_of_the_node_gets_a_warning(tmp_path):
     run = simulate(draft(tmp_path, "def begin_round(self): self.lr = 0.1"), tmp_path / "run")
     assert mentions(run.warnings, "nothing reads `lr`", "`rate`")
@@ -263,6 +275,7 @@ def test_a_constant_that_is_set_like_an_option_is_told_how_to_become_one(tmp_pat
         simulate(draft(tmp_path, "beta = 0.5"), tmp_path / "run", policy={"beta": 0.1})
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
     text = """
@@ -281,6 +294,7 @@ def test_the_queue_has_room_for_a_message_per_layer(engine, tmp_path):
     assert weights_of(simulate(rule(tmp_path, text), tmp_path / "run", engine))[:, 0].tolist() == [4] * 4
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize(
     ("body", "words"),
@@ -312,6 +326,7 @@ def test_a_mistake_against_the_interface_stops_the_run(body, words, engine, tmp_
     assert mentions(str(raised.value), "node 0", "round 0", *words)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("body", "words"),
     [

@@ -59,6 +59,7 @@ def project(tmp_path, monkeypatch):
     return tmp_path
 
 
+@pytest.mark.long
 def test_global_state_starts_anew_and_nodes_take_their_turns(tmp_path):
     source = draft(tmp_path, NOISY, STATE)
     places = [("native", 1), ("native", 3), ("numpy", 1)]
@@ -67,6 +68,7 @@ def test_global_state_starts_anew_and_nodes_take_their_turns(tmp_path):
     assert all(np.array_equal(first, other) for other in others)
 
 
+@pytest.mark.long
 def test_the_experiments_seed_seeds_global_generators_and_leaves_the_callers(tmp_path):
     source = draft(tmp_path, "def merge(self): self.w[:2] = np.random.rand(), random.random()", "import random")
     np.random.seed(3)
@@ -76,6 +78,7 @@ def test_the_experiments_seed_seeds_global_generators_and_leaves_the_callers(tmp
     assert np.random.rand() == np.random.RandomState(3).rand()
 
 
+@pytest.mark.long
 def test_a_log_that_stays_open_is_written(tmp_path):
     body = "def merge(self): print(self.round, file=LOG)"
     source = draft(tmp_path, body, f"LOG = open({str(tmp_path / 'log')!r}, 'a')")
@@ -113,6 +116,7 @@ def test_free_running_nodes_learn_together(tmp_path):
     assert np.ptp(weights_of(run), axis=0).max() < 0.1 and run.accuracy[-1].mean() > 0.6  # Chance is a third.
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("engine", "threads", "pace"), [("native", 1, "free"), ("native", 2, "lockstep"),
                                                          ("numpy", 1, "lockstep")])  # fmt: skip
 def test_an_error_shows_the_authors_traceback(engine, threads, pace, tmp_path):
@@ -137,6 +141,7 @@ def interrupted(source, folder, engine):
     return experiment
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_any_state_survives_resuming(engine, tmp_path):
     source = draft(tmp_path, NOISY, STATE)
@@ -145,6 +150,7 @@ def test_any_state_survives_resuming(engine, tmp_path):
     assert np.array_equal(weights_of(resumed), weights_of(simulate(source, tmp_path / "whole", engine)))
 
 
+@pytest.mark.long
 def test_a_class_that_does_not_repeat_is_not_resumed(tmp_path):
     source = draft(tmp_path, "def merge(self): self.w += np.random.default_rng().random()")
     experiment = interrupted(source, tmp_path / "run", "native")
@@ -154,6 +160,7 @@ def test_a_class_that_does_not_repeat_is_not_resumed(tmp_path):
     assert np.array_equal(gs.load(tmp_path / "run").columns["weights_crc"], before)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     "command",
     [
@@ -171,6 +178,7 @@ def test_everything_but_the_simulator_lists_what_must_change(command, project, c
     assert not (project / "out").exists()
 
 
+@pytest.mark.long
 def test_a_copy_runs_only_if_it_is_trusted(project, capsys, monkeypatch):
     assert main("run e.toml --out first".split()) == 0
     assert mentions(capsys.readouterr().err, "Mine runs as ordinary Python", "mine.py:11")
@@ -269,6 +277,7 @@ print(simulate(Mine, Path("run"), "numpy").weights(0)[0])
 """
 
 
+@pytest.mark.long
 def test_a_scripts_class_takes_along_its_type_aliases(tmp_path):
     (tmp_path / "script.py").write_text(ALIASES)
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}

@@ -29,6 +29,7 @@ def last_class(file: Path) -> str:
     return re.findall(r"^class (\w+)", file.read_text("utf-8"), re.MULTILINE)[-1]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ["numpy", "native"])
 @pytest.mark.parametrize("file", [*DRAFTS, PULLING], ids=lambda file: Path(file).stem)
 def test_a_first_draft_agrees_with_plain_python(file, engine, tmp_path):

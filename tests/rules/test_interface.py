@@ -64,6 +64,7 @@ def star(request, tmp_path_factory):
     return seen(tmp_path_factory.mktemp("star"), policy={"frames": request.param})[0][-1]
 
 
+@pytest.mark.long(after=1)
 def test_an_array_by_peer_has_this_nodes_length(star):
     assert (star["places"], star["cells"]) == ([3, 1, 1, 1], [16, 8, 8, 8])
 
@@ -101,6 +102,7 @@ def test_an_array_by_peer_follows_a_changing_graph(tmp_path):
     assert all(one["places"] == one["degree"] for one in rounds)
 
 
+@pytest.mark.long
 def test_on_a_directed_graph_senders_have_elements_only_in_a_class_that_meets_them(tmp_path):
     ring = {"topology": {"kind": "exponential", "one_peer": True}, "experiment": {"rounds": 1}}
     (found,), _ = seen(tmp_path, **ring)
@@ -178,6 +180,7 @@ def test_pack_beside_several_parts_is_refused(tmp_path):
 EVERYBODY, TO_ALL = "everybody = True", "self.pack(1.0); self.send_all()"
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("head", "share", "places"),
     [

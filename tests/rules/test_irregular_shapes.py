@@ -98,6 +98,7 @@ def test_what_numpy_rejects_is_a_fault(tmp_path, case, fault):
     assert in_python(loaded(tmp_path, case), GIVENS[0])[0].fault[0] == fault
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not available(), reason="needs a C compiler")
 def test_c_has_the_same_bits_steps_and_faults(tmp_path):
     cases = [*CASES, *(case for case, _ in FAULTS)]

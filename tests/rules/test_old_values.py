@@ -144,6 +144,7 @@ def test_a_result(body, programs):
     np.testing.assert_array_equal(left["a"], RESULTS[body])
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not available(), reason="no C compiler here")
 def test_the_c_has_the_same_bits_and_steps(programs, tmp_path):
     calls = [(number, situation()) for number in range(len(programs))]

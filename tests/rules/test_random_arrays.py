@@ -25,6 +25,7 @@ def test_a_few(tmp_path):
     passes(range(20), tmp_path, ["-O0"])
 
 
+@pytest.mark.long
 @needs_compiler
 @pytest.mark.parametrize(("kind", "count"), [("whole", 40), ("lists", 8)])
 def test_a_few_of_another_kind(kind, count, tmp_path):

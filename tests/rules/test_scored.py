@@ -50,6 +50,7 @@ def marked_models(first):
     return models
 
 
+@pytest.mark.long(after=1)
 @FORMS
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_array_is_tested_and_saved_once_it_is_filled_and_training_is_untouched(engine, form, tmp_path):
@@ -82,6 +83,7 @@ def test_a_schedule_can_score_an_array_under_a_built_in_policy(engine, tmp_path)
         gs.check(tables("ditto", schedule={"policy": source}))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_draft_can_score_an_attribute_that_it_assigns_late(engine, tmp_path):
     body = """
@@ -100,6 +102,7 @@ def test_a_draft_can_score_an_attribute_that_it_assigns_late(engine, tmp_path):
         simulate(mine(tmp_path / "short", body.replace("parameters", "parameters - 1")), tmp_path / "other", engine)
 
 
+@pytest.mark.long(after=1)
 @FORMS
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("value", ["np.nan", pytest.param("np.inf", marks=pytest.mark.long)])
@@ -112,6 +115,7 @@ def test_an_array_that_is_not_finite_stops_the_run_and_the_last_models_are_kept(
     assert np.load(tmp_path / "run/weights.npy")[-2, 1] == 1000
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(
     ("members", "said"),
     [
@@ -151,6 +155,7 @@ def test_it_cannot_be_set_in_a_method(tmp_path):
         gs.check(tables(mine(tmp_path, '    def __init__(self):\n        self.scored = "v"\n')))
 
 
+@pytest.mark.long
 def test_a_class_of_a_notebook_can_switch_it_off(tmp_path):
     class Shared(Ditto):
         scored = None
@@ -166,6 +171,7 @@ def test_fleets_refuse_it():
         load_fleet(Path(__file__).parents[2] / "examples/door/door.toml", ["policy.name=ditto"])
 
 
+@pytest.mark.long(after=1)
 @FORMS
 def test_a_trained_array_gets_the_running_statistics_of_its_own_activations(form, tmp_path):
     body = MARKED + "\n    def see_gradient(self):\n        self.compute()\n"
@@ -189,6 +195,7 @@ def test_an_array_that_is_only_made_of_weights_keeps_their_statistics(tmp_path):
     assert run.weights(1)[25:40].tolist() == [3, 0, 3] * 5
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_resumed_run_with_absent_nodes_ends_alike(engine, tmp_path):
     def fail(view):
@@ -228,6 +235,7 @@ def test_a_port_is_checked_by_the_scored_array(tmp_path):
     assert not gs.compare(draft, simulate(rule(tmp_path, wrong), tmp_path / "wrong")).agree
 
 
+@pytest.mark.long
 def test_an_attack_sees_the_shared_weights(tmp_path):
     (tmp_path / "attack.py").write_text("def own(view):\n    return -view.weights(view.victim)\n")
     faults = {"liars": [1], "attack": f"{tmp_path / 'attack.py'}:own"}

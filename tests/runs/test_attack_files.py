@@ -136,6 +136,7 @@ def test_an_image_lists_its_liars_in_order(tmp_path):
             place.start(0)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -157,6 +158,7 @@ def test_a_mistake_is_named_with_its_line(line, words):
     assert mentions(str(error.value), *words)
 
 
+@pytest.mark.long
 def test_a_copy_runs_only_if_it_is_trusted(monkeypatch, tmp_path):
     first = run(written(attack="mine.py:stale", attack_options={"noise": 0.3}))
     Path("mine.py").unlink()
@@ -187,6 +189,7 @@ def test_a_changed_attack_is_not_resumed():
         run("e.toml", resume=True)
 
 
+@pytest.mark.long
 def test_any_callable_is_an_attack(monkeypatch, tmp_path):
     wanted, victims = weights_under("ipm", "named", attack_options={"epsilon": 3}), []
 
@@ -206,6 +209,7 @@ def test_any_callable_is_an_attack(monkeypatch, tmp_path):
     assert victims == [1, 2, 4, 4] * 4
 
 
+@pytest.mark.long
 def test_a_function_as_an_override_can_be_resumed():
     options = {"faults.attack": attacks.ipm, "faults.attack_options.epsilon": 3}
     run(written(), set=options | {"experiment.rounds": 2})
@@ -264,6 +268,7 @@ def test_early_stopping_counts_only_honest_nodes():
     assert run("e.toml", stop_at=target).rounds == 4
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", ["alie", "krum", "listed"])
 def test_stored_runs_under_attack_repeat(name, monkeypatch, tmp_path):
     with tarfile.open(Path(__file__).parents[1] / "stored" / "attacks-1.tar.gz") as archive:

@@ -41,6 +41,7 @@ PLACES = [
 ]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("place", PLACES, ids=str)
 @pytest.mark.parametrize("extra", ["", "        self.notes, self.last = {}, 2.5\n"], ids=["translated", "draft"])
 def test_kept_fields_have_the_node_as_their_last_axis(extra, place, tmp_path):

@@ -80,6 +80,7 @@ def test_a_run_with_its_model_and_ancestry(tmp_path: Path, store: str, capsys: p
     assert model["started_from"]["sha256"] == hashlib.sha256(weights).hexdigest()
 
 
+@pytest.mark.long
 @needs_mlflow
 @pytest.mark.filterwarnings("default")
 def test_a_run_is_logged_when_it_ends(tmp_path: Path, store: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -134,6 +134,7 @@ def printed(capsys, *arguments):
     return code, *capsys.readouterr()
 
 
+@pytest.mark.long
 def test_a_correct_port_agrees_without_running_the_draft(draft, port, monkeypatch):
     monkeypatch.setenv("DRAFT_MARK", "mark")
     assert (draft.untranslated, port.untranslated) == (("Draft",), ())
@@ -148,6 +149,7 @@ def test_a_correct_port_agrees_without_running_the_draft(draft, port, monkeypatc
     assert not Path("mark").exists() and not (port.folder / "round_weights.f32").exists()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("mistake", "since"), [("neighbour", 0), ("sign", 3), ("factor", 0), ("factor", 9), ("swap", 11)]
 )
@@ -210,6 +212,7 @@ def test_an_unstable_method_is_not_blamed_for_a_difference(project):
     assert not found.agrees and mentions(found.port.obstacle, "round 9, node 3", "unstable")
 
 
+@pytest.mark.long
 def test_the_commands_name_the_tolerance_and_the_first_difference(project, draft, port, capsys):
     code, out, _ = printed(capsys, "compare", draft.folder, port.folder, "--json", "--report", "good.html")
     (good,) = json.loads(out)["comparisons"]
@@ -260,6 +263,7 @@ def test_a_run_that_its_class_does_not_repeat_is_not_passed(draft, port):
     assert "Not checked" in comparisons._repr_html_()
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("cause", ["too large", "damaged"])
 def test_a_draft_without_its_weights_runs_again_only_if_trusted(cause, project, port, monkeypatch):
     file = Path("draft/round_weights.f32")
@@ -275,6 +279,7 @@ def test_a_draft_without_its_weights_runs_again_only_if_trusted(cause, project, 
     assert gs.compare(draft, port).agree and Path("mark").exists()
 
 
+@pytest.mark.long
 def test_a_resumed_draft_has_the_weights_of_all_rounds(project, draft):
     run_draft(project, options={"experiment.rounds": 5})
     with Path("draft/round_weights.f32").open("ab") as file:
@@ -285,6 +290,7 @@ def test_a_resumed_draft_has_the_weights_of_all_rounds(project, draft):
     assert np.array_equal(stored[-1].T, draft.weights())
 
 
+@pytest.mark.long
 def test_a_free_draft_is_compared_by_its_score_even_with_an_emulation(project):
     free = {"experiment.pace": "free"}
     draft = run_draft(project, options=free)
@@ -294,6 +300,7 @@ def test_a_free_draft_is_compared_by_its_score_even_with_an_emulation(project):
     assert found.free is not None and found.port is None and not (draft.folder / "round_weights.f32").exists()
 
 
+@pytest.mark.long
 def test_every_result_of_a_draft_says_what_it_leaves_out(project, draft, port, capsys, monkeypatch):
     said = "Draft", "boards cannot run it yet", "modelled time leaves out"
     run = ["run", project / "experiment.toml", "--set", f"policy.name={project / 'draft.py'}:Draft"]

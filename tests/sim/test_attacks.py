@@ -58,6 +58,7 @@ def own_attack(folder, body):
     return "mine.py:attack"
 
 
+@pytest.mark.long(after=2)
 @pytest.mark.parametrize(
     ("attack", "options"),
     [
@@ -102,6 +103,7 @@ def test_gaussian_noise_is_independent_and_has_its_deviation(tmp_path):
     assert_close(np.corrcoef(found), np.eye(3), 0.12)
 
 
+@pytest.mark.long
 def test_what_an_attack_sees(tmp_path):
     body = f"""
     if (view.round, view.liar, view.victim) == (1, 6, 4):
@@ -136,6 +138,7 @@ def test_the_server_is_a_victim(tmp_path):
     assert_close(trace.x[1, 0], trace.step(trace.x[0])[HONEST].mean(axis=0) * (6 - 2 * 2) / 8)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(("name", "gaps"), [("topk", "view.weights(node)"), ("choco", "0")])
 def test_gaps_of_a_sparse_message(name, gaps, tmp_path):
     body = f"""
@@ -173,7 +176,7 @@ DEFENCES = {
 }
 
 
-@pytest.mark.long(after=4)
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("defence", DEFENCES)
 def test_both_engines_agree_under_attack(defence, tmp_path):
     tables = DEFENCES[defence]
@@ -184,7 +187,7 @@ def test_both_engines_agree_under_attack(defence, tmp_path):
     assert any(found[-1][node]["weights_crc"] != honest[-1][node]["weights_crc"] for node in (1, 2, 4))
 
 
-@pytest.mark.long(after=1)
+@pytest.mark.long
 @pytest.mark.parametrize(
     "defence", ["gist", "a server", "pulls", "choco", "error feedback", "own arrays with an index"]
 )
@@ -244,6 +247,7 @@ def test_a_shipped_attack_forges_each_array_of_floats(tmp_path):
         assert_close(trace.x[1, node, 6], x[node, 6] + 0.01 * rest)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("replaced", "words"),
     [
@@ -259,12 +263,14 @@ def test_a_shipped_attack_refuses_messages_whose_positions_do_not_match(replaced
     assert mentions(str(error.value), *words, "of your own")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("name", ["message", "feild"])
 def test_an_attack_can_assign_only_the_field(name, tmp_path):
     with pytest.raises(RunError, match=rf"view\.{name}.*cannot be assigned"):
         attacked(tmp_path, own_attack(tmp_path, f"    view.{name} = -view.message"))
 
 
+@pytest.mark.long
 def test_both_engines_agree_on_forged_arrays_of_other_lengths(tmp_path):
     body = """
     tables, lists, _, _, numbers = view.honest
@@ -283,6 +289,7 @@ def test_both_engines_agree_on_forged_arrays_of_other_lengths(tmp_path):
     assert sum(row["messages_rejected"] for rows in found for row in rows) > 0
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("result", "words"),
     [

@@ -103,6 +103,7 @@ def digest(job, folder, monkeypatch):
     return hashlib.sha256(repr((kept, journal)).encode()).hexdigest()[:12]
 
 
+@pytest.mark.long(after=3)
 @pytest.mark.parametrize(("medium", "case"), RELEASED)
 def test_every_frame_has_the_fate_and_the_place_that_it_had_alone(medium, case, tmp_path, monkeypatch):
     monkeypatch.setattr(FrameTable, "is_crowded", True)  # Whatever can be forgotten is, at the first chance.

@@ -53,6 +53,7 @@ def after_first_trial(monkeypatch, action):
     monkeypatch.setattr(studying, "run_trial", run_and_act)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("above", "value"),
     [(READING, "K"), ("import own_helper", "own_helper.K"), ("", "np.loadtxt('k.txt')")],
@@ -73,6 +74,7 @@ def test_a_file_that_a_draft_reads_counts_and_must_not_change(above, value, tmp_
     assert firsts(source, seeds=4) == [6] * 4
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_pickled", [False, True])
 def test_a_module_of_a_notebooks_class_counts(is_pickled, tmp_path):
     module = "K = {}\nclass Table:\n    def k(self): return K\n"
@@ -91,6 +93,7 @@ def test_a_module_of_a_notebooks_class_counts(is_pickled, tmp_path):
     assert firsts(Mine) == [5, 5]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 def test_every_run_and_trial_starts_with_fresh_modules(engine, tmp_path, monkeypatch):
     monkeypatch.setattr("gossamer.native.available", lambda: engine == "native")
@@ -116,6 +119,7 @@ def test_a_callbacks_file_runs_once_in_a_trial_without_a_draft():
     assert firsts("dpsgd") == [0, 0]
 
 
+@pytest.mark.long
 def test_a_callbacks_file_shares_the_modules_of_the_draft(tmp_path):
     Path("own_helper.py").write_text(COUNTING)
     Path("measure.py").write_text("from own_helper import LOG\ndef measure(view): return {'first': len(LOG)}")
@@ -124,6 +128,7 @@ def test_a_callbacks_file_shares_the_modules_of_the_draft(tmp_path):
     assert simulate(source, "run", metrics={"callback": "measure.py:measure"}).extra["first"][-1, 0] == 16
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "above", ["import own_helper", "import importlib\nown_helper = importlib.import_module('own_helper')"]
 )
@@ -143,6 +148,7 @@ def test_an_edited_module_has_no_effect_on_a_running_study(tmp_path, monkeypatch
     assert firsts(source) == [4, 4]
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("value", ["own_helper.K", "np.loadtxt(__file__.replace('mine.py', 'k.txt'))"])
 def test_cases_keep_their_own_modules_and_files_of_the_same_name(value, tmp_path):
     cases = []

@@ -92,6 +92,7 @@ def listed(capsys, out="runs/s-study"):
     return trials
 
 
+@pytest.mark.long
 def test_a_trial_is_the_run_of_its_options():
     cases = ["[[case]]", 'name = "a"', "[[case]]", 'name = "fast/β"', 'set = { "train.lr" = 0.5 }']
     study = study_of("[grid]", '"link.loss" = [0.0, 0.3]', *cases)
@@ -117,6 +118,7 @@ def test_curves_are_those_of_the_file():
     assert repr(study) == (study.folder / "summary.md").read_text("utf-8")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
@@ -142,6 +144,7 @@ def test_a_figure_is_drawn_into_given_axes():
     assert right.lines[0].get_ydata()[-1] == pytest.approx(100 * study.table["accuracy"][0])
 
 
+@pytest.mark.long
 def test_a_trial_opens_after_its_files_were_edited_and_its_folder_has_moved(capsys):
     Path("mine.py").write_text(TRANSLATED)
     np.save("first.npy", np.linspace(-1, 1, 15, dtype=np.float32))
@@ -157,6 +160,7 @@ def test_a_trial_opens_after_its_files_were_edited_and_its_folder_has_moved(caps
     assert gs.compare(alone, first).agree
 
 
+@pytest.mark.long
 def test_the_commands_take_a_trial(capsys):
     study = study_of(seeds=6)
     trials = listed(capsys)
@@ -206,6 +210,7 @@ def test_the_callback_does_not_run_again_but_its_columns_are_there():
     np.testing.assert_array_equal(run.extra["first_weight"][-1], run.weights()[0])
 
 
+@pytest.mark.long
 def test_only_a_trusted_study_runs_its_copies_of_python(capsys, monkeypatch):
     Path("mine.py").write_text(DRAFT)
     Path("marks.py").write_text('MARK = "ran"')
@@ -221,6 +226,7 @@ def test_only_a_trusted_study_runs_its_copies_of_python(capsys, monkeypatch):
     assert main(["report", first]) == 0
 
 
+@pytest.mark.long
 def test_code_that_reads_a_file_beside_it_runs_in_its_place():
     Path("table.txt").write_text("ran")
     Path("mine.py").write_text(

@@ -178,6 +178,7 @@ def test_the_summary_and_the_page_say_what_was_held_fixed():
     assert "seeds: the partition of the data (b)." in summary
 
 
+@pytest.mark.long
 def test_situations_and_a_tuned_grid_take_objects(capsys):
     situations = [{"name": "given", "set": {"data.shards": iter(shards(3))}}, {"name": "even"}]
     case = {
@@ -211,6 +212,7 @@ def test_a_grid_takes_arrays_of_weights_and_of_samples_beside_plain_values():
     assert gs.compare(alone(1, data=data, model={"layers": [4, 3], "weights": -weights}), study.run(name, 1)).agree
 
 
+@pytest.mark.long
 def test_objects_replace_options_of_a_file_in_another_folder():
     Path("there").mkdir()
     np.savez("there/samples.npz", x=X, y=Y)

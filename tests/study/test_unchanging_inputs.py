@@ -118,6 +118,7 @@ def delete():
     shutil.rmtree("lib")
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("change", [edit, delete])
 def test_a_change_of_every_input_has_no_effect_on_a_running_study(change, monkeypatch, capsys):
     gs.study("s.toml", out="calm", show=False)
@@ -130,6 +131,7 @@ def test_a_change_of_every_input_has_no_effect_on_a_running_study(change, monkey
     assert not list(Path("temporary").iterdir())
 
 
+@pytest.mark.long
 def test_baselines_and_tuning_read_the_copies_too(monkeypatch):
     head = 'study = { name = "s", experiment = "e.toml", seeds = 1 }\n'
     text = head + 'case = [{ name = "a", set = { "policy.name" = "dpsgd" }, grid = { "train.lr" = [0.1, 0.2] } }]'
@@ -187,6 +189,7 @@ def test_the_files_beside_the_weights_are_copied_with_them(tmp_path):
     assert sorted(os.listdir(copy.parent)) == ["model.npz", "run.json", "weights.npy"]
 
 
+@pytest.mark.long
 def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(capsys, monkeypatch):
     monkeypatch.setattr("gossamer.trials.results.REVISION", 14)
     monkeypatch.setattr("gossamer.trials.results.corrections_since", lambda *_: [])
@@ -202,6 +205,7 @@ def test_trials_of_0_27_stay_cached_until_a_module_of_the_callback_is_edited(cap
     assert list(gs.study("s.toml", out="out", show=False).table["first"]) == [7, 7]
 
 
+@pytest.mark.long
 def test_trials_without_a_scaling_do_not_stand_for_those_with_one(monkeypatch):
     monkeypatch.setattr("gossamer.trials.results.REVISION", 15)
     monkeypatch.setattr("gossamer.trials.results.corrections_since", lambda *_: [])
@@ -213,6 +217,7 @@ def test_trials_without_a_scaling_do_not_stand_for_those_with_one(monkeypatch):
     assert not cache.load(load_study(Path("s.toml")).trials[0])
 
 
+@pytest.mark.long
 def test_a_file_that_the_callback_reads_counts_and_must_not_change(monkeypatch):
     Path("measure.py").write_text("import numpy\nV = numpy.loadtxt('v.txt')\ndef measure(view): return {'v': V}")
     for value in (4, 5):
@@ -243,6 +248,7 @@ def from_python(experiment=TABLES, out=None, **head):
     return gs.study({"study": {"experiment": experiment, "seeds": 1, "references": False, **head}}, out=out)
 
 
+@pytest.mark.long
 def test_unnamed_studies_share_a_folder_only_if_they_share_their_experiment(capsys):
     first = from_python()
     table = (first.folder / "table.csv").read_text()
@@ -268,6 +274,7 @@ def test_a_trial_from_python_keeps_the_name_that_it_had_in_0_27():
     assert digest() == name
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("where", ["experiment", "set", "case", "grid", "situation"])
 def test_a_private_study_leaves_no_samples_behind(where, monkeypatch):
     modes = []

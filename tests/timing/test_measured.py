@@ -121,6 +121,7 @@ def test_a_frame_is_lost_with_any_of_its_packets(tmp_path, overrides, packets):
     assert loss == pytest.approx(1 - 0.85**packets, abs=1e-6)
 
 
+@pytest.mark.long(after=1)
 @pytest.mark.parametrize("pace", ["lockstep", "free"])
 def test_a_measured_loss_drops_frames_but_costs_no_retries(tmp_path, pace):
     file = radio_pair(tmp_path, experiment={"pace": pace, "rounds": 40}, policy={"fifo": 1})
