@@ -196,6 +196,7 @@ def test_weighted_shares_stay_long() -> None:
     assert equal, lines
 
 
+@pytest.mark.long
 def test_a_limit_of_flash_leaves_the_code_out() -> None:
     model = ensemble.RandomForestClassifier(6, random_state=0).fit(*DIGITS)
     assert compiled(model).mixed and compiled(model, flash_limit_bytes=10_000).laid
@@ -266,6 +267,7 @@ def test_check_finds_a_wrong_leaf() -> None:
     assert not found.equal and "classes differ; sample 0 is class" in found.lines[0]
 
 
+@pytest.mark.long
 def test_ties_are_told() -> None:
     """Two trees that disagree: which class the library takes is its rounding's choice."""
     x, y = CELLS

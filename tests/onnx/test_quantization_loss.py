@@ -72,6 +72,7 @@ def test_no_copy_of_a_held_out_sample_sets_a_range() -> None:
     assert not set(samples.calibrating % 40) & set(samples.held_out % 40)
 
 
+@pytest.mark.long
 def test_only_held_out_samples_judge_the_model(tmp_path: Path) -> None:
     """The model returns its input. The labels agree with it only for the samples that set the ranges."""
     x = normal(80, 2)

@@ -149,6 +149,7 @@ def test_a_precise_regression_gets_a_warning_and_auto_repairs_it(tmp_path):
     assert ours < 1.1 * exact and not verdict.warnings
 
 
+@pytest.mark.long
 def test_a_regression_with_noisy_labels_stays_int8(tmp_path):
     model, x, y = weighing()
     _, verdict = quantized(model, tmp_path, "auto", x=x, y=y + 0.3 * normal(400, 1))

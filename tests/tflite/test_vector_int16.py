@@ -1,4 +1,4 @@
-"""The vector unit's means and operators of int16, on the interpreter and against tflite-micro."""
+"""Transposed convolutions, means and int16 of the vector unit, on the interpreter and against tflite-micro."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from tests.tflite.as_on_chip import interpret, name_of
 pytestmark = pytest.mark.usefixtures("together")
 
 CASES = [
+    partial(layers.test_transposed_convolutions),
     partial(layers.test_means_and_whole_images),
     partial(int16.test_layers_have_the_bits_of_tflite_micro, 0),
     partial(int16.test_functions_of_values_have_the_bits_of_tflite_micro, 0),

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
+from gossamer.codegen.inspection import host
 from tests.emu import test_vector_layers as layers
+from tests.emu import test_vector_sums as sums
+from tests.emu.test_vector_sums import forms  # noqa: F401
 from tests.tflite.as_on_chip import interpret, name_of
 
 pytestmark = pytest.mark.usefixtures("together")
@@ -14,7 +18,6 @@ pytestmark = pytest.mark.usefixtures("together")
 CASES = [
     partial(layers.test_layers_have_the_bits_of_tflite_micro, 0),
     partial(layers.test_weights_of_four_bits),
-    partial(layers.test_transposed_convolutions),
     partial(layers.test_pools, "AVERAGE_POOL_2D"),
 ]
 
@@ -22,3 +25,13 @@ CASES = [
 @pytest.mark.parametrize("case", CASES, ids=name_of)
 def test_as_on_the_chip(case: partial[None], monkeypatch: pytest.MonkeyPatch) -> None:
     interpret(case, monkeypatch)
+
+
+def test_a_lane_without_a_formula(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    def run(program, _board, inputs):
+        return SimpleNamespace(outputs=[*map(host.build([program])[0].invoke, inputs)])
+
+    compare = sums.assert_equal
+    monkeypatch.setattr(sums, "time_model", run)
+    monkeypatch.setattr(sums, "assert_equal", lambda graphs, inputs: compare(graphs, [x[:1] for x in inputs]))
+    sums.test_a_lane_without_a_formula_in_any_layout(0, request.getfixturevalue("forms"), monkeypatch)
