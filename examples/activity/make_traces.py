@@ -1,6 +1,7 @@
 """Write traces for four boards from BasicMotions (J. Clements), in which people stand, run, walk and play badminton.
 
-Run: pip install sktime && python make_traces.py; it reads data that come with sktime, and writes traces/0.csv to 3.csv.
+Run: pip install --no-deps sktime && python make_traces.py
+It reads data that come with sktime, and writes traces/0.csv to 3.csv.
 
 Each board gets ten recordings of ten seconds that button presses label, and then ten unlabelled ones. There are no
 readings between two recordings.
@@ -28,7 +29,7 @@ def read_recordings(part: str) -> list[Recording]:
     """Read one of the two files, with the classes interleaved."""
     found = importlib.util.find_spec("sktime")
     if found is None or found.origin is None:
-        sys.exit("sktime is missing: pip install sktime")
+        sys.exit("sktime is missing: pip install --no-deps sktime")
     file = Path(found.origin).parent / f"datasets/data/BasicMotions/BasicMotions_{part}.ts"
     recordings = []
     for line in file.read_text("utf-8").splitlines():

@@ -181,7 +181,7 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_a_missing_file_is_named(elsewhere: Path) -> None:
-    with pytest.raises(GossamerError, match="missing.*pip install scikit-learn") as caught:
+    with pytest.raises(GossamerError, match="missing.*pip install --no-deps scikit-learn") as caught:
         data._bundled("sklearn", "datasets/data/digits.csv.gz", "0" * 64)
     assert caught.value.where == str(elsewhere)
 
@@ -194,5 +194,5 @@ def test_a_changed_file_is_refused(elsewhere: Path) -> None:
 
 def test_no_package_at_all(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
-    with pytest.raises(GossamerError, match="pip install scikit-learn"):
+    with pytest.raises(GossamerError, match="pip install --no-deps scikit-learn"):
         data._bundled("sklearn", "datasets/data/digits.csv.gz", "0" * 64)

@@ -10,6 +10,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.specifiers import SpecifierSet
 
 from tests.messages import mentions
 
@@ -20,7 +21,8 @@ OLD_PYTHON = "#!/bin/sh\necho 3.11\n"
 
 def test_the_package_and_ci_use_that_version():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    assert project["requires-python"] == f">={VERSION}"
+    accepted = SpecifierSet(project["requires-python"])
+    assert list(accepted.filter(f"3.{minor}.8" for minor in range(11, 20))) == [f"{VERSION}.8"]
     for name in ".ci/run", ".github/workflows/steps.yml", "docs/start/ci.md":
         assert set(re.findall(r"python[=:]?(3\.\d+)", (ROOT / name).read_text("utf-8"))) == {VERSION}, name
 
