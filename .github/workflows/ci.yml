@@ -1,4 +1,4 @@
-# Each job runs some steps of .ci/run. The nightly run, tags and runs started by hand leave nothing out.
+# Each job runs some steps of .ci/run. The nightly run, tags and runs started by hand add those of `.ci/run release`.
 # The steps are divided so that no job should need more than 30 minutes, even without cached builds. That is an estimate.
 name: CI
 
@@ -21,15 +21,12 @@ concurrency:
 jobs:
   change:
     name: ${{ matrix.steps }}
-    if: github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')
     strategy:
       fail-fast: false
       matrix:
         steps:
-          - lint types generated docs core javascript metadata
-          - tf
-          - systems
-          - bare quick
+          - lint types generated docs javascript metadata resolve
+          - demo test quick
           - long --part 1/3
           - long --part 2/3
           - long --part 3/3
@@ -129,32 +126,27 @@ jobs:
       - run: pip install --editable '.[hil]' pytest pytest-xdist pytest-timeout psutil hypothesis
       - run: python -m pytest -n 2 tests/arduino/test_real_core.py
 
-  nightly:
-    name: nightly ${{ matrix.steps }}
+  release:
+    name: release ${{ matrix.steps }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
     strategy:
       fail-fast: false
       matrix:
         steps:
-          - lint types generated docs core javascript metadata
-          - demo tf
+          - core tf
+          - extras
           - systems --system windows
           - systems --system arm
           - bare --debian 12
           - bare --debian 13
-          - quick
-          - long --part 1/8
-          - long --part 2/8
-          - long --part 3/8
-          - long --part 4/8
-          - long --part 5/8
-          - long --part 6/8
-          - long --part 7/8
-          - long --part 8/8
-          - realtime
+          - release-long --part 1/4
+          - release-long --part 2/4
+          - release-long --part 3/4
+          - release-long --part 4/4
+          - release-realtime
     uses: ./.github/workflows/steps.yml
     with:
-      arguments: --all ${{ matrix.steps }}
+      arguments: ${{ matrix.steps }}
 
   # A failure here announces that a dependency's new release needs a change. It does not affect users of `make`.
   newest:

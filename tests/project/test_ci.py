@@ -1,5 +1,6 @@
 """CI fails on a skip that is not listed, records CPU times, and loses no test where it divides its work."""
 
+import csv
 import os
 import re
 import shutil
@@ -14,7 +15,7 @@ from subprocess import PIPE
 import pytest
 import yaml
 
-from tests.conftest import REALTIME_FILES
+from tests.conftest import REALTIME_FILES, RELEASE_FILES
 from tests.messages import mentions
 
 ROOT = Path(__file__).parents[2]
@@ -95,7 +96,7 @@ def pytest_in(folder: Path, files: dict[str, str], *options: str) -> subprocess.
     """Run pytest on some files, under this project's conftest.py."""
     (folder / "tests").mkdir(exist_ok=True)
     shutil.copy(ROOT / "tests/conftest.py", folder / "tests")
-    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n  long\n  slow\n  realtime\n")
+    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n  long\n  slow\n  realtime\n  release\n")
     for name, text in files.items():
         (folder / "tests" / name).write_text(f"import pytest\n{text}\n")
     command = [sys.executable, "-m", "pytest", "-q", "tests", "-p", "xdist", *options]
@@ -143,25 +144,6 @@ def test_a_second_run_takes_all_tests_that_did_not_pass_in_the_first(tmp_path: P
 
 
 @pytest.mark.long
-def test_the_cases_of_a_group_have_one_share(tmp_path: Path) -> None:
-    sweep = "@pytest.mark.slow(group='clang')\n@pytest.mark.parametrize('n', range(3))\ndef test_sweep(n): pass"
-    files = {"test_a.py": sweep, "test_b.py": sweep}
-    runs = [pytest_in(tmp_path, files, "--collect-only", f"--share={k}/2").stdout for k in (1, 2)]
-    assert sorted(run.count("::test_sweep") for run in runs) == [0, 6]
-
-
-@pytest.mark.long
-def test_the_shares_hold_every_slow_case_once_and_every_other_test(tmp_path: Path) -> None:
-    sweep = (
-        "@pytest.mark.slow\n@pytest.mark.parametrize('n', range(6))\ndef test_sweep(n): pass\ndef test_plain(): pass"
-    )
-    runs = [pytest_in(tmp_path, {"test_a.py": sweep}, "--collect-only", f"--share={k}/2").stdout for k in (1, 2)]
-    first, second = ({line.partition("::")[2] for line in run.splitlines() if "::" in line} for run in runs)
-    assert len(first) == len(second) == 4 and first & second == {"test_plain"}
-    assert pytest_in(tmp_path, {}, "--share=3/2").returncode == pytest.ExitCode.USAGE_ERROR
-
-
-@pytest.mark.long
 def test_a_quick_run_takes_the_first_cases_and_imports_no_file_of_long_tests(tmp_path: Path) -> None:
     files = {
         "test_a.py": "@pytest.mark.long(after=2)\n@pytest.mark.parametrize('n', range(5))\ndef test(n): assert n < 2",
@@ -199,18 +181,28 @@ def test_the_parts_hold_every_file_once(tmp_path: Path) -> None:
     first, second = (Counter(line.partition("::")[0] for line in run.splitlines() if "::" in line) for run in runs)
     assert first and second and not first.keys() & second.keys()
     assert first + second == {f"tests/{name}": 2 for name in files}
+    assert pytest_in(tmp_path, {}, "--part=3/2").returncode == pytest.ExitCode.USAGE_ERROR
 
 
 @pytest.mark.long
-def test_a_file_that_is_rotated_out_keeps_a_test_and_its_slow_cases(tmp_path: Path) -> None:
-    sweep = "@pytest.mark.long(after={})\n@pytest.mark.parametrize('n', range(3))\ndef test(n): pass\n"
-    slow = "@pytest.mark.long\n@pytest.mark.slow\ndef test_slow(): pass\n"
-    files = {"test_a.py": slow + sweep.format(0), "test_b.py": sweep.format(1), "test_c.py": sweep.format(1)}
-    (tmp_path / "list").write_text("tests/test_a.py\ntests/test_b.py\ntf\n")
-    done = pytest_in(tmp_path, files, "-rp", "-mlong", "--rotated-out=list", "--junitxml=long.xml")
-    passed = re.findall(r"PASSED tests/test_(.*)", done.stdout)
-    assert passed == ["a.py::test_slow", "a.py::test[0]", "c.py::test[1]", "c.py::test[2]"]
-    assert (tmp_path / "long.xml").read_text().count('name="rotated_out"') == 2
+def test_every_case_is_in_exactly_one_of_the_selections_of_the_makefile(tmp_path: Path) -> None:
+    assert all(list(ROOT.glob(pattern)) for pattern in RELEASE_FILES)
+    sweep = "@pytest.mark.slow(after=2)\n@pytest.mark.long(after=1)\n@pytest.mark.parametrize('n', range(3))\n"
+    files = dict.fromkeys(["test_a.py", "link/test_mqtt.py", "esphome/test_b.py"], f"{sweep}def test(n): pass")
+    for folder in "link", "esphome":
+        (tmp_path / "tests" / folder).mkdir(parents=True)
+    found = {}
+    for selection in "--quick", *re.findall(r" -m '(.*?)'", (ROOT / "Makefile").read_text("utf-8")):
+        options = [selection] if selection == "--quick" else ["-m", selection]
+        listed = pytest_in(tmp_path, files, "--collect-only", *options).stdout
+        found[selection] = sorted(map("".join, re.findall(r"test_(\w+).py::test\[(.)\]", listed)))
+    assert found == {
+        "--quick": ["a0", "b0", "mqtt0"],
+        "long and not release and not realtime": ["a1"],
+        "long and not release and realtime": ["mqtt1"],
+        "release and not realtime": ["a2", "b1", "b2"],
+        "release and realtime": ["mqtt2"],
+    }
 
 
 @pytest.mark.long
@@ -234,7 +226,7 @@ def test_a_run_in_real_time_imports_only_files_with_such_tests(tmp_path: Path) -
     (tmp_path / "tests/link").mkdir(parents=True)
     test = "@pytest.mark.long\ndef test(): pass"
     files = {"link/test_mqtt.py": test, "test_a.py": f"@pytest.mark.realtime\n{test}", "test_b.py": "raise OSError"}
-    done = pytest_in(tmp_path, files, "-m", "(long or slow) and realtime")
+    done = pytest_in(tmp_path, files, "-m", "long and not release and realtime")
     assert done.returncode == 0 and "2 passed" in done.stdout
 
 
@@ -277,43 +269,61 @@ def test_a_hanging_process_ends_its_test_or_teardown_and_the_run_goes_on(tmp_pat
     ]
 
 
+TIMES = list(csv.DictReader((ROOT / "tests/times.tsv").read_text("utf-8").splitlines(), delimiter="\t"))
+
+
 def test_every_test_has_a_time_limit(pytestconfig: pytest.Config) -> None:
     """It must exceed the recorded duration of every whole file."""
-    durations_s = [float(row.split()[3]) for row in (ROOT / "tests/times.tsv").read_text("utf-8").splitlines()[1:]]
-    assert float(pytestconfig.getini("timeout")) > max(durations_s)
+    assert float(pytestconfig.getini("timeout")) > max(float(row["duration_s"]) for row in TIMES)
 
 
-def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: Path) -> None:
+def updated_times(folder: Path, rows: dict[str, float], reports: dict[str, list[str]]) -> list[str]:
+    """Run .ci/times.py on a table of long files. Each case, given as `file name [element]`, takes 2 CPU seconds."""
+
     def case(file: str, name: str, more: str = "") -> str:
         cpu = '<properties><property name="cpu_s" value="2"/></properties>'
         return f'<testcase classname="tests.{file}" name="{name}" time="3">{cpu}{more}</testcase>'
 
-    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / "tests").mkdir()
-    for file in "abcd":
-        (tmp_path / f"tests/{file}.py").touch()
-    table = tmp_path / "tests/times.tsv"
-    table.write_text("header\n" + "".join(f"tests/{file}.py\tlong\t9.0\t9.0\n" for file in "abcde"))
-    rotated_out = '<properties><property name="rotated_out" value="True"/></properties>'
-    reports = {
-        "bare-12": case("a", "one") + case("a", "two"),
-        "quick": case("a", "two") + case("a", "three"),
-        "long": case("a", "four") + case("b", "one", "<skipped/>") + case("c", "one", rotated_out),
-    }
+    shutil.copytree(ROOT / ".ci", folder / ".ci")
+    (folder / "tests").mkdir()
+    for file in rows.keys() - {"gone"}:
+        (folder / f"tests/{file}.py").touch()
+    table = folder / "tests/times.tsv"
+    table.write_text("header\n" + "".join(f"tests/{file}.py\tlong\t{cpu_s}\t9.0\n" for file, cpu_s in rows.items()))
     for name, cases in reports.items():
-        (tmp_path / f"{name}.xml").write_text(f"<testsuite>{cases}</testsuite>")
-    subprocess.run([sys.executable, tmp_path / ".ci/times.py", tmp_path], check=True)
-    assert table.read_text().replace("\t", " ").splitlines() == [
+        (folder / f"{name}.xml").write_text(f"<testsuite>{''.join(case(*one.split()) for one in cases)}</testsuite>")
+    subprocess.run([sys.executable, folder / ".ci/times.py", folder], check=True)
+    return table.read_text().replace("\t", " ").splitlines()
+
+
+def test_the_table_of_times_keeps_the_rows_that_a_run_did_not_measure(tmp_path: Path) -> None:
+    reports = {
+        "bare-12": ["a bare"],
+        "test": ["a one", "a two"],
+        "quick": ["a two", "a three"],
+        "long": ["a four", "b one <skipped/>"],
+        "release-realtime": ["c one"],
+        "tf": ["c two"],
+    }
+    assert updated_times(tmp_path, dict.fromkeys(["a", "b", "c", "gone"], 9.0), reports) == [
         "file step cpu_s duration_s",
         "tests/a.py long 2.0 3.0",
         "tests/a.py quick 6.0 9.0",
-        *(f"tests/{file}.py long 9.0 9.0" for file in "bcd"),
+        "tests/b.py long 9.0 9.0",
+        "tests/c.py long 9.0 9.0",
+        "tests/c.py release 4.0 6.0",
     ]
+
+
+def test_a_faster_machine_keeps_the_scale_of_the_table(tmp_path: Path) -> None:
+    rows = dict.fromkeys("abcdefghij", 4.0) | dict.fromkeys("klmnopqrstuvw", 0.5)
+    found = updated_times(tmp_path, rows, {"long": ["a more", *(f"{file} one" for file in rows)]})
+    assert found[1:3] == ["tests/a.py long 8.0 6.0", "tests/b.py long 4.0 3.0"]
 
 
 # These take the place of all that .ci/run and the Makefile start, and note how they were called.
 STAND_INS = {
-    ".venv/bin": "actionlint apt-get check-jsonschema chrt clang-format docker-registry gossamer hf micromamba mypy "
+    ".venv/bin": "actionlint apt-get check-jsonschema chrt clang-format docker-registry gossamer hf micromamba ty "
     "lint-imports python ruff shellcheck",
     ".venv-tf/bin": "python",
     ".ci": "bare-debian",
@@ -337,7 +347,6 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
     scripts = {f"{place}/{name}": note for place, names in STAND_INS.items() for name in names.split()}
     scripts[".venv/bin/git"] = "echo false"  # The clone is not shallow.
     scripts[".venv/bin/id"] = "echo 0"
-    (folder / ".ci/rotation.py").write_text("")
     for name, text in scripts.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -349,12 +358,10 @@ def stand_ins(tmp_path_factory: pytest.TempPathFactory) -> Path:
 COPYING = threading.Lock()
 
 
-def calls_of(arguments: str, stand_ins: Path, folder: Path, released: int = 20) -> list[str]:
+def calls_of(arguments: str, stand_ins: Path, folder: Path) -> list[str]:
     """Run .ci/run in a copy of the stand-ins, and return the commands that it started."""
     with COPYING:
         shutil.copytree(stand_ins, folder)
-    (folder / "tests/compatibility").mkdir(parents=True)
-    (folder / "tests/compatibility/releases.py").write_text("RELEASED = (\n" + '    "0123abc",\n' * released + ")\n")
     environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "CALLS": str(folder / "calls")}
     with COPYING:
         process = subprocess.Popen([folder / ".ci/run", *arguments.split()], env=environment, stdout=PIPE, stderr=PIPE)
@@ -365,49 +372,44 @@ def calls_of(arguments: str, stand_ins: Path, folder: Path, released: int = 20) 
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("arguments", "released", "systems"),
-    [
-        ("", 20, "windows"),
-        ("", 21, "arm"),
-        ("--system windows", 21, "windows"),
-        ("--all", 21, "windows arm"),
-        ("--system arm --all", 20, "arm"),
-    ],
-)
-def test_the_systems_take_turns_and_only_their_packages_are_installed(
-    arguments: str, released: int, systems: str, stand_ins: Path, tmp_path: Path
-) -> None:
-    calls = calls_of(f"{arguments} systems", stand_ins, tmp_path / "clone", released)
-    assert f"python scripts/check_systems.py {systems} macos" in calls
+def test_the_list_for_every_change_begins_with_the_users_two_commands(stand_ins: Path, tmp_path: Path) -> None:
+    calls = calls_of("", stand_ins, tmp_path / "clone")
+    assert calls[:3] == ["setup base", "python scripts/demo.py", "setup dev"] and calls[3].endswith(" --quick")
+    assert steps_in(tmp_path / "clone") == set(
+        "demo test lint types generated docs javascript metadata resolve quick long tflite realtime".split()
+    )
+
+
+@needs_linux
+@pytest.mark.long
+def test_the_list_for_a_release_has_all_other_steps_and_systems(stand_ins: Path, tmp_path: Path) -> None:
+    calls = calls_of("release", stand_ins, tmp_path / "clone")
+    assert steps_in(tmp_path / "clone") == set("core bare systems extras tf release-long release-realtime".split())
+    assert "python scripts/check_systems.py windows arm macos" in calls
+    assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == ["12", "13"]
+
+
+def steps_in(clone: Path) -> set[str]:
+    return set(re.findall(r"^step_(\S+)", (clone / "build/ci/steps.txt").read_text(), re.MULTILINE))
+
+
+@needs_linux
+@pytest.mark.long
+@pytest.mark.parametrize(("system", "package"), [("windows", "wine"), ("arm", "qemu-user")])
+def test_only_the_packages_of_a_chosen_system_are_installed(system, package, stand_ins, tmp_path) -> None:
+    calls = calls_of(f"systems --system {system}", stand_ins, tmp_path / "clone")
+    assert f"python scripts/check_systems.py {system} macos" in calls
     packages = " ".join(call for call in calls if call.startswith("apt-get install")).split()
-    assert ("wine" in packages, "qemu-user" in packages) == ("windows" in systems, "arm" in systems)
+    assert {"wine", "qemu-user"}.intersection(packages) == {package}
 
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("arguments", "released", "releases"),
-    [
-        ("", 21, ["12"]),
-        ("", 22, ["13"]),
-        ("--debian 12", 22, ["12"]),
-        ("--all", 20, ["12", "13"]),
-    ],
-)
-def test_the_releases_of_debian_take_turns(arguments, released, releases, stand_ins, tmp_path) -> None:
-    calls = calls_of(f"{arguments} bare", stand_ins, tmp_path / "clone", released)
-    assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == releases
+def test_the_bare_system_needs_only_the_python_that_stands_in_for_a_download(stand_ins, tmp_path) -> None:
+    calls = calls_of("bare --debian 13", stand_ins, tmp_path / "clone")
+    assert re.findall(r"bare-debian --debian (\d+)", " ".join(calls)) == ["13"]
     (prepared,) = (call for call in calls if call.startswith(("setup", "micromamba")))
-    assert "/build/python python=" in prepared, "only the Python that stands in for uv's download is installed"
-
-
-@needs_linux
-@pytest.mark.long
-@pytest.mark.parametrize(("released", "share"), [(19, "10/10"), (20, "1/10")])
-def test_each_release_takes_the_next_share(released: int, share: str, stand_ins: Path, tmp_path: Path) -> None:
-    calls = calls_of("long realtime", stand_ins, tmp_path / "clone", released)
-    assert re.findall(r"--share=(\S+)", " ".join(calls)) == [share] * 3
+    assert "/build/python python=" in prepared
 
 
 @needs_linux
@@ -423,7 +425,7 @@ def test_a_failure_in_the_bare_system_fails_the_run(stand_ins, tmp_path) -> None
     broken = shutil.copytree(stand_ins, tmp_path / "broken")
     (broken / ".ci/bare-debian").write_text("#!/bin/sh\n[ $2 = 13 ]\n")
     with pytest.raises(AssertionError, match="(?s)step bare.*FAILED.*=== failed"):
-        calls_of("--all bare", broken, tmp_path / "clone")
+        calls_of("bare", broken, tmp_path / "clone")
 
 
 @needs_linux
@@ -450,16 +452,6 @@ def test_tests_in_real_time_start_after_the_steps_that_would_compete(stand_ins, 
 
 @needs_linux
 @pytest.mark.long
-def test_the_type_checker_gets_its_share_of_the_time_and_ends_before_them(stand_ins: Path, tmp_path: Path) -> None:
-    slow = shutil.copytree(stand_ins, tmp_path / "slow")
-    (slow / ".venv/bin/mypy").write_text('#!/bin/sh\nsleep 2\ngrep -q realtime.xml "$CALLS" || echo early\nexit 1\n')
-    (slow / ".venv/bin/chrt").write_text('#!/bin/sh\necho "policy $1"\n')
-    with pytest.raises(AssertionError, match=r"(?s)=== step types\s+policy --batch.*\searly\s.*=== failed"):
-        calls_of("types realtime", slow, tmp_path / "clone")
-
-
-@needs_linux
-@pytest.mark.long
 @pytest.mark.parametrize(("step", "program"), [("core", "scripts/check_core"), ("tf", ".venv-tf/bin/python")])
 def test_a_step_beside_them_takes_only_idle_time_and_can_fail_the_run(
     step: str, program: str, stand_ins: Path, tmp_path: Path
@@ -474,42 +466,12 @@ def test_a_step_beside_them_takes_only_idle_time_and_can_fail_the_run(
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("arguments", "has_tf", "is_rotated"),
-    [
-        ("", False, True),
-        ("tf long realtime", True, True),
-        ("--all", True, False),
-        ("--newest", True, False),
-    ],
-)
-def test_what_is_rotated_out_is_neither_installed_nor_run(arguments, has_tf, is_rotated, stand_ins, tmp_path) -> None:
-    rotating = shutil.copytree(stand_ins, tmp_path / "rotating")
-    (rotating / ".ci/rotation.py").write_text("print('tests/test_a.py')\nprint('tf')")
-    calls = calls_of(arguments, rotating, tmp_path / "clone")
-    assert ("setup tf" in calls) == any("tf.xml" in call for call in calls) == has_tf
-    first, second, third = re.findall(r"--rotated-out=(\S+)", " ".join(calls))
-    assert first == second == third and ("tests/test_a.py" in (tmp_path / "clone" / first).read_text()) == is_rotated
-
-
-@needs_linux
-@pytest.mark.long
-def test_everything_runs_if_the_rotation_fails(stand_ins, tmp_path) -> None:
-    broken = shutil.copytree(stand_ins, tmp_path / "broken")
-    (broken / ".ci/rotation.py").write_text("print('tf')\nraise RuntimeError")
-    assert "setup tf" in calls_of("", broken, tmp_path / "clone")
-
-
-@needs_linux
-@pytest.mark.long
-def test_chosen_folders_run_only_their_long_tests_and_none_is_rotated_out(stand_ins, tmp_path) -> None:
-    rotating = shutil.copytree(stand_ins, tmp_path / "rotating")
-    (rotating / ".ci/rotation.py").write_text("print('tests/fleet/twin/test_a.py')")
-    calls = calls_of("--only fleet --only tests/hil/idf/", rotating, tmp_path / "clone")
+@pytest.mark.parametrize("prefix", ["", "release-"])
+def test_chosen_folders_run_only_their_long_tests(prefix, stand_ins, tmp_path) -> None:
+    calls = calls_of(f"{prefix[:-1]} --only fleet --only tests/hil/idf/", stand_ins, tmp_path / "clone")
     long, realtime = (call for call in calls if "-m pytest" in call)
-    assert "long.xml" in long and long.endswith(" tests/fleet tests/hil/idf")
-    assert "realtime.xml" in realtime and realtime.endswith(" tests/fleet tests/hil/idf")
-    assert (tmp_path / "clone/build/ci/rotated-out.txt").read_text() == ""
+    assert f"/{prefix}long.xml" in long and long.endswith(" tests/fleet tests/hil/idf")
+    assert f"/{prefix}realtime.xml" in realtime and realtime.endswith(" tests/fleet tests/hil/idf")
 
 
 @needs_linux
@@ -533,6 +495,7 @@ def test_only_chosen_folders_may_lack_tests(only: str, code: int, passes: bool, 
         ("--only docs --only stored", "--only stored"),
         ("--only", "docs fleet fleet/twin hil hil/idf;"),
         ("quick --only docs", "long and realtime"),
+        ("release lint", "either release or single steps"),
     ],
 )
 def test_a_choice_of_folders_that_would_test_nothing_is_refused(arguments: str, said: str, stand_ins: Path) -> None:
@@ -553,7 +516,7 @@ def work_in(calls: list[str]) -> set[str]:
 
 @needs_linux
 @pytest.mark.long
-@pytest.mark.parametrize(("job", "options"), [("change", ""), ("nightly", "--all")])
+@pytest.mark.parametrize(("job", "options"), [("change", ""), ("release", "release")])
 def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, stand_ins: Path, tmp_path: Path) -> None:
     described = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text("utf-8"))["jobs"][job]
     template = described["with"]["arguments"]
@@ -565,8 +528,6 @@ def test_the_hosted_jobs_together_do_what_one_run_does(job: str, options: str, s
         whole, *jobs = pool.map(lambda k: calls_of(runs[k], stand_ins, tmp_path / str(k)), range(len(runs)))
     together = [call for calls in jobs for call in calls]
     assert work_in(together) == work_in(whole)
-    for selection in "--quick", "-m (long or slow) and not realtime", "-m (long or slow) and realtime":
-        assert any(selection in call for call in whole)
-    parts = re.findall(r"--part=(\S+) tests/tflite", " ".join(together))
-    assert parts == re.findall(r"--part=(\S+) --ignore=tests/tflite", " ".join(together))
+    parts = re.findall(r"long.xml .*? --part=(\S+)(?: --ignore=tests/tflite)?$", "\n".join(together), re.MULTILINE)
     assert parts and parts == [f"{k + 1}/{len(parts)}" for k in range(len(parts))]
+    assert re.findall(r"--part=(\S+) tests/tflite", " ".join(together)) == (parts if job == "change" else [])
