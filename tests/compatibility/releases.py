@@ -60,6 +60,7 @@ RELEASED = (
     "ed67bed2",
     "882d3a61",
     "53304ccb",
+    "67ca5107",
 )
 ROOT = Path(__file__).parents[2]
 _CONTENTS: dict[str, bytes] = {}  # Files by their hashes. Most are the same in several releases.
