@@ -1,4 +1,4 @@
 import pytest
 
-for _package in ("onnx", "tflite_micro"):
+for _package in ("onnx", "onnxruntime", "tflite_micro"):
     pytest.importorskip(_package, reason=f"{_package} is not installed; pip install -e '.[onnx,check]'")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Callable, Sequence
 from math import prod
 from pathlib import Path
@@ -10,21 +9,16 @@ from typing import Any
 
 import numpy as np
 import onnx
-import pytest
 from onnx import helper, numpy_helper
 
 from gossamer.codegen.formats.channels import to_file_layout
 from gossamer.codegen.formats.onnx.convert import read_graph
 from gossamer.codegen.formats.write import write
 from gossamer.codegen.inspection import onnx_runtime, oracle, source
-from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import Array, Graph
 
 Shape = tuple[int, ...]
-HAS_RUNTIME = importlib.util.find_spec("onnxruntime") is not None
-NO_RUNTIME = "onnxruntime is not installed; pip install -e '.[onnx,check]'"
-needs_runtime = pytest.mark.skipif(not HAS_RUNTIME, reason=NO_RUNTIME)
 
 
 class Net:
@@ -95,32 +89,6 @@ def kinds(graph: Graph) -> list[str]:
     return [operator.kind for operator in graph.operators if operator.kind != "RESHAPE"]
 
 
-def session_of(model: onnx.ModelProto) -> Any:
-    """Return what runs a model: ONNX Runtime, or without it the slower evaluator of the onnx package."""
-    if HAS_RUNTIME:
-        return importlib.import_module("onnxruntime").InferenceSession(model.SerializeToString())
-    return importlib.import_module("onnx.reference").ReferenceEvaluator(model)
-
-
-def can_run(model: onnx.ModelProto) -> bool:
-    """That evaluator fails on some forms of these operators."""
-    faulty = ("ConvTranspose", "MaxPool", "AveragePool", "Upsample")
-    return HAS_RUNTIME or not any(node.op_type in faulty for node in model.graph.node)
-
-
-def runner(model: onnx.ModelProto, graph: Graph) -> source.Run:
-    """Return the same as a function of real numbers; `graph` is the converted model."""
-    if HAS_RUNTIME:
-        return onnx_runtime.runner(model.SerializeToString(), graph)
-    session, names = session_of(model), [given.name for given in model.graph.input]
-
-    def run(inputs: list[Array]) -> list[Array]:
-        feeds = dict(zip(names, map(quantize, inputs, graph.inputs, strict=True), strict=True))
-        return list(map(source.real, session.run(None, feeds), graph.outputs, strict=True))
-
-    return run
-
-
 def errors(models: Sequence[onnx.ModelProto], samples: int = 2) -> list[float]:
     """Return for each model how far tflite-micro, on the converted graph, is from ONNX Runtime on the file."""
     graphs = list(map(converted, models))
@@ -129,7 +97,7 @@ def errors(models: Sequence[onnx.ModelProto], samples: int = 2) -> list[float]:
     found = []
     for number, (model, graph, given, answer) in enumerate(zip(models, graphs, inputs, answers, strict=True)):
         assert isinstance(answer, oracle.Answer), f"model {number}, {kinds(graph)}: {answer}"
-        run, largest = runner(model, graph), 0.0
+        run, largest = onnx_runtime.runner(model.SerializeToString(), graph), 0.0
         for values, ours in zip(given, answer.outputs, strict=True):
             expected = run(_as_in_file(values, graph.inputs))
             for mine, theirs in zip(_as_in_file(ours, graph.outputs), expected, strict=True):

@@ -13,7 +13,7 @@ from gossamer.codegen.inspection.check import random_inputs
 from gossamer.codegen.ir import DType, ModelError
 from gossamer.codegen.program import compile_graph
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted, errors, kinds, needs_runtime, random_net
+from tests.onnx.nets import Net, converted, errors, kinds, random_net
 
 
 def layer(scale: float, zero_point: np.integer[Any]) -> Net:
@@ -65,7 +65,6 @@ def test_integers_that_are_not_dequantized_at_once_are_refused(name: str) -> Non
     assert mentions(str(refused.value), "uint16")
 
 
-@needs_runtime
 @pytest.mark.long
 def test_random_layers_of_8_and_16_bits_are_within_rounding() -> None:
     def wide(net: Net) -> None:
@@ -83,7 +82,6 @@ def test_random_layers_of_8_and_16_bits_are_within_rounding() -> None:
         compile_graph(converted(model))
 
 
-@needs_runtime
 @pytest.mark.long
 @pytest.mark.parametrize(("activations", "is_own_domain"), [("QInt16", False), ("QUInt16", True)])
 def test_files_of_onnx_runtimes_quantizer(activations: str, is_own_domain: bool, tmp_path: Path) -> None:

@@ -7,17 +7,18 @@ from pathlib import Path
 
 import numpy as np
 import onnx
+import onnxruntime
 import pytest
 
 import gossamer as gs
 from gossamer.cli import main
 from gossamer.codegen.formats.onnx import products
 from tests.messages import mentions
-from tests.onnx.nets import Net, needs_runtime, session_of
+from tests.onnx.nets import Net
 from tests.onnx.test_conversion import pytorch_cnn
 from tests.outside import outside
 
-pytestmark = [pytest.mark.long, needs_runtime]
+pytestmark = pytest.mark.long
 
 
 def export(model: Path, capsys: pytest.CaptureFixture[str], tmp_path: Path, *options: str) -> tuple[str, float]:
@@ -54,7 +55,7 @@ def test_quantize_takes_samples_in_the_files_layout(
     cnn: Path, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     x = np.random.default_rng(0).normal(size=(100, 3, 12, 10)).astype(np.float32) * 3
-    session = session_of(onnx.load(cnn))
+    session = onnxruntime.InferenceSession(cnn)
     np.savez(tmp_path / "data.npz", x=x, y=session.run(None, {"x": x})[0].argmax(axis=1))
     said, difference = export(cnn, capsys, tmp_path, "--quantize", str(tmp_path / "data.npz"))
     assert re.search(r"accuracy 100.00% -> (100|9\d)", said) and "channels last (NHWC)" in said

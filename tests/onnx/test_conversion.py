@@ -15,7 +15,7 @@ from gossamer.codegen.formats.onnx.builder import CONVERTERS
 from gossamer.codegen.formats.onnx.qoperators import FORMS
 from gossamer.codegen.ir import DType, Tensor
 from tests.onnx import backend
-from tests.onnx.nets import Net, can_run, converted, errors, kinds, needs_runtime, random_net, random_rounding
+from tests.onnx.nets import Net, converted, errors, kinds, random_net, random_rounding
 
 STEP = 0.05  # the scale of every quantized output here
 
@@ -130,9 +130,8 @@ def test_operators_and_layouts(name: str) -> None:
 
 
 def test_results_are_those_of_onnx_runtime() -> None:
-    cases = {name: case for name, case in CASES.items() if can_run(case[0].model())}
-    found = errors([net.model() for net, *_ in cases.values()], samples=8)
-    for (name, (_, operators, *_)), error in zip(cases.items(), found, strict=True):
+    found = errors([net.model() for net, *_ in CASES.values()], samples=8)
+    for (name, (_, operators, *_)), error in zip(CASES.items(), found, strict=True):
         assert error <= (STEP * 1.001 if "QUANTIZE" in operators else 1e-5), name
 
 
@@ -179,7 +178,6 @@ def test_samples_are_in_the_files_layout_unless_only_ours_fits() -> None:
     assert arranged_samples(np.arange(9).reshape(1, 3, 3), square).ravel().tolist()[:3] == [0, 3, 6]
 
 
-@needs_runtime
 @pytest.mark.long
 def test_gather_counts_negative_indices_from_the_end() -> None:
     table, cases = np.arange(10, dtype=np.float32).reshape(2, 5), []
@@ -198,7 +196,6 @@ def test_the_page_lists_every_operator() -> None:
     assert listed == {*CONVERTERS, *FORMS, "Upsample"}
 
 
-@needs_runtime
 @pytest.mark.long
 def test_a_depthwise_transposed_convolution_of_stride_1_is_a_depthwise_one() -> None:
     """Spelling out the groups and the dilation of such layers would take most of GTCRN's time."""
@@ -212,17 +209,16 @@ def test_a_depthwise_transposed_convolution_of_stride_1_is_a_depthwise_one() -> 
 
 
 @pytest.mark.long(after=1)
-@pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 200), marks=needs_runtime)], ids=str)
+@pytest.mark.parametrize("seeds", [range(30), range(30, 200)], ids=str)
 def test_random_networks(seeds: range) -> None:
-    assert max(errors([*filter(can_run, (random_net(seed).model() for seed in seeds))])) < 1e-4
+    assert max(errors([random_net(seed).model() for seed in seeds])) < 1e-4
 
 
 def test_the_first_random_quantized_layers_are_within_rounding() -> None:
-    models = (random_net(seed, 2, random_rounding).model() for seed in range(40))
-    assert max(errors([*filter(can_run, models)])) < 0.11
+    models = [random_net(seed, 2, random_rounding).model() for seed in range(40)]
+    assert max(errors(models)) < 0.11
 
 
-@needs_runtime
 @pytest.mark.long
 def test_random_quantized_layers_are_within_rounding() -> None:
     """Scales are at most 0.05. Pools and fixed scales round twice, and the second layer may amplify a step."""

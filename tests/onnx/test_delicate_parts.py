@@ -15,7 +15,7 @@ from gossamer.codegen.quantization.delicate import find_delicate
 from gossamer.codegen.quantization.pins import Pin
 from gossamer.codegen.quantization.quantize_file import quantize_on
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted, needs_runtime
+from tests.onnx.nets import Net, converted
 from tests.onnx.test_loops import layer
 from tests.onnx.test_quantized_sequences import both, grid, noise
 
@@ -31,7 +31,6 @@ def counting(steps: int, *, has_states: bool = False) -> onnx.ModelProto:
     return net.model(result, f"{name}.1", f"{name}.2") if has_states else net.model(result)
 
 
-@needs_runtime
 @pytest.mark.long
 @pytest.mark.parametrize(("pins", "is_kept"), [((), True), (("*lstm0=int8",), False)])
 def test_a_cell_that_counts_does_not_swallow_small_updates(pins: tuple[str], is_kept: bool, tmp_path: Path) -> None:
@@ -64,7 +63,6 @@ def normalizing(form: str) -> onnx.ModelProto:
     return net.model(net.node("Div", "x", net.last))
 
 
-@needs_runtime
 @pytest.mark.long
 @pytest.mark.parametrize("form", ["layer", "instance", "root mean square"])
 def test_a_quiet_row_is_normalized_beside_a_loud_one(form: str, tmp_path: Path) -> None:

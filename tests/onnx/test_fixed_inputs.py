@@ -17,7 +17,7 @@ from gossamer.codegen.formats.read import read_model
 from gossamer.codegen.formats.write import write as write_tflite
 from gossamer.codegen.inspection import oracle
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted, needs_runtime
+from tests.onnx.nets import Net, converted
 
 
 def _branch(kind: str) -> onnx.GraphProto:
@@ -93,7 +93,6 @@ def test_wrong_options(model: Path, capsys: pytest.CaptureFixture[str], options:
     assert mentions(refusal(model, capsys, *options.split()), options.split()[0], *words)
 
 
-@needs_runtime
 @pytest.mark.long
 def test_export_compares_with_the_original_file(model: Path, tmp_path: Path) -> None:
     constants = {"sr": 8000, "state": np.arange(4)}

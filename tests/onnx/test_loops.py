@@ -16,12 +16,13 @@ import gossamer as gs
 from gossamer.codegen.formats import scans, write
 from gossamer.codegen.formats.read import parse_model
 from gossamer.codegen.formats.write import write as write_tflite
+from gossamer.codegen.inspection import onnx_runtime
 from gossamer.codegen.ir import Graph, ModelError
 from gossamer.codegen.program import compile_graph
 from gossamer.codegen.quantization.calibration import Wanted as Quantizing
 from gossamer.codegen.quantization.quantize_file import quantize_on
 from gossamer.codegen.quantization.simulator import Simulator
-from tests.onnx.nets import Net, converted, errors, needs_runtime, runner
+from tests.onnx.nets import Net, converted, errors
 from tests.onnx.test_quantized_sequences import both, noise
 
 
@@ -63,7 +64,7 @@ def test_the_quantizer_simulates_them_so_too() -> None:
         graph = converted(model)
         inputs = [noise(2, *tensor.shape, seed=seed) for seed, tensor in enumerate(graph.inputs)]
         simulated = Simulator(compile_graph(graph).graph).run(inputs)[0]
-        exact = [runner(model, graph)(row)[0] for row in zip(*inputs, strict=True)]
+        exact = [onnx_runtime.runner(model.SerializeToString(), graph)(row)[0] for row in zip(*inputs, strict=True)]
         assert np.allclose(simulated, exact, atol=1e-5)
 
 
@@ -85,7 +86,6 @@ def test_a_loop_that_does_something_else_is_refused(monkeypatch: pytest.MonkeyPa
         parse_model(write_tflite(converted(stacked(4))), "net")
 
 
-@needs_runtime
 @pytest.mark.long
 def test_a_quantized_loop_follows_the_float_one(tmp_path: Path) -> None:
     np.savez(tmp_path / "x.npz", x=noise(60, 12, 1, 4))

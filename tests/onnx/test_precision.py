@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 import onnx
+import onnxruntime
 import pytest
 
 import gossamer as gs
@@ -26,7 +27,7 @@ from gossamer.codegen.quantization.precision import candidates
 from gossamer.codegen.quantization.samples import Samples
 from gossamer.errors import GossamerError
 from tests.messages import mentions
-from tests.onnx.nets import Net, needs_runtime, session_of
+from tests.onnx.nets import Net
 
 
 @dataclass
@@ -58,7 +59,7 @@ def types_of(graph: Graph) -> dict[str, str]:
 
 
 def outputs_of(file: Path, x: Array) -> list[Array]:
-    session = session_of(onnx.load(file))
+    session = onnxruntime.InferenceSession(file)
     return [session.run(None, {"x": one[None]})[0] for one in x]
 
 
@@ -106,7 +107,6 @@ def test_auto_mends_a_small_model(tmp_path: Path) -> None:
     assert case.types()["abs1"] == "int16"
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_raises_only_the_layers_that_need_it(tmp_path: Path) -> None:
     case = offset(tmp_path)
@@ -117,7 +117,6 @@ def test_auto_raises_only_the_layers_that_need_it(tmp_path: Path) -> None:
     assert types["relu6"] == "int8" and "float32" not in types.values()
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_takes_float32_where_int16_is_too_coarse(tmp_path: Path) -> None:
     case = offset(tmp_path, 1e5)
@@ -127,7 +126,6 @@ def test_auto_takes_float32_where_int16_is_too_coarse(tmp_path: Path) -> None:
     assert case.types()["abs3"] == "float32" and case.types()["gemm7"] != "float32"
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_may_change_the_ends_and_plain_quantization_does_not(tmp_path: Path) -> None:
     case = logarithm(tmp_path)
@@ -137,7 +135,6 @@ def test_auto_may_change_the_ends_and_plain_quantization_does_not(tmp_path: Path
     assert [case.types()[name] for name in ("x", "relu2", "gemm3")] == ["float32", "int8", "int8"]
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_leaves_a_sound_model_as_it_is_unless_more_is_asked_for(tmp_path: Path) -> None:
     case = offset(tmp_path, 5)
@@ -149,7 +146,6 @@ def test_auto_leaves_a_sound_model_as_it_is_unless_more_is_asked_for(tmp_path: P
     assert case.snr_db() > 45
 
 
-@needs_runtime
 @pytest.mark.long
 def test_int16_everywhere(tmp_path: Path) -> None:
     case = offset(tmp_path)
@@ -157,7 +153,6 @@ def test_int16_everywhere(tmp_path: Path) -> None:
     assert set(case.types().values()) == {"int16"} and case.snr_db() > 25
 
 
-@needs_runtime
 @pytest.mark.long
 def test_uneven_channels_are_equalized_through_a_hard_swish(tmp_path: Path) -> None:
     net, widths = Net([1, 4, 6, 6]), np.array([3000, *[0.1] * 7], np.float32).reshape(-1, 1, 1, 1)
@@ -177,7 +172,6 @@ def test_auto_obeys_pins(tmp_path: Path) -> None:
     assert mentions(case.export(precision="auto", pin={"abs3": "int8"}).warnings[0], "--pin")
 
 
-@needs_runtime
 @pytest.mark.long
 @pytest.mark.parametrize("option", ["ram_limit", "flash_limit"])
 def test_limits_that_no_mix_meets_name_what_would_do(option: str, tmp_path: Path) -> None:
@@ -193,14 +187,12 @@ def test_limits_that_no_mix_meets_name_what_would_do(option: str, tmp_path: Path
     assert size < (done.arena_bytes if option == "ram_limit" else done.flash_bytes) <= needed and case.snr_db() > 20
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_goes_on_if_the_c_does_worse_than_its_simulation(tmp_path: Path) -> None:
     case = offset(tmp_path, 5500)  # where the kernels' multipliers of 16 bits add an error
     assert not case.export(precision="auto").warnings and case.snr_db() > 12
 
 
-@needs_runtime
 @pytest.mark.long
 def test_auto_gives_up_accuracy_that_does_not_fit(tmp_path: Path) -> None:
     case = offset(tmp_path, 4500)  # int16 keeps about 15 dB, and the 512 values take 2,048 bytes in float32
@@ -242,7 +234,6 @@ def test_wrong_pins(options: list[str], words: list[str], tmp_path: Path, capsys
     assert not (tmp_path / "out").exists()
 
 
-@needs_runtime
 @pytest.mark.long
 def test_scores_beside_coordinates(tmp_path: Path) -> None:
     net = dense(Net([1, 16]), 32, 16).then("Relu")

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 import onnx
+import onnxruntime
 import pytest
 from ai_edge_litert.interpreter import Interpreter, OpResolverType
 
@@ -22,7 +23,7 @@ from gossamer.codegen.quantization.input_scales import normalize_inputs, with_no
 from gossamer.codegen.quantization.ranges import choose_ranges, extremes_of, observe
 from gossamer.codegen.quantization.samples import Samples
 from gossamer.codegen.quantization.simulator import Simulator
-from tests.onnx.nets import Net, converted, needs_runtime, random_net, session_of
+from tests.onnx.nets import Net, converted, random_net
 from tests.onnx.test_quantization_loss import dense, normal, sound
 from tests.outside import outside
 from tests.tflite.single import tflite_micro
@@ -31,7 +32,7 @@ MEANS, SPREADS = np.float32([101_000, 21, 3.3]), np.float32([900, 4, 0.1])  # Pa
 
 
 def in_float(model: onnx.ModelProto, x: Array) -> Array:
-    session = session_of(model)
+    session = onnxruntime.InferenceSession(model.SerializeToString())
     return np.concatenate([np.moveaxis(session.run(None, {"x": one[None]})[0], 1, -1) for one in x])
 
 
@@ -198,7 +199,6 @@ int main(void) {
 """
 
 
-@needs_runtime
 @pytest.mark.long
 def test_sensors_through_the_header(tmp_path: Path) -> None:
     model, data = (outside(f"quantizer/inputs/sensor_units.{suffix}") for suffix in ("onnx", "npz"))
@@ -225,7 +225,6 @@ def test_options_that_need_one_scale(option: str, tmp_path: Path) -> None:
         gs.export(tmp_path / "scaled.tflite", out=tmp_path, **{option: True})
 
 
-@needs_runtime
 @pytest.mark.long
 def test_uneven_channels_before_a_depthwise_layer(tmp_path: Path) -> None:
     model, data = (outside(f"quantizer/inputs/uneven_channels.{suffix}") for suffix in ("onnx", "npz"))

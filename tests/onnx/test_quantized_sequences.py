@@ -11,7 +11,7 @@ import pytest
 
 from gossamer.codegen.formats.read import parse_model
 from gossamer.codegen.formats.write import write as write_tflite
-from gossamer.codegen.inspection import oracle, source
+from gossamer.codegen.inspection import onnx_runtime, oracle, source
 from gossamer.codegen.inspection.accuracy import quantize
 from gossamer.codegen.ir import Array, DType, Graph, ModelError, Tensor
 from gossamer.codegen.quantization.calibration import Precision
@@ -22,7 +22,7 @@ from gossamer.codegen.quantization.quantize_file import quantize_on
 from gossamer.codegen.quantization.states import Stream, find_states
 from gossamer.codegen.quantization.verdict import Verdict
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted, needs_runtime, runner
+from tests.onnx.nets import Net, converted
 
 
 def quantized(model: onnx.ModelProto, folder: Path, **samples: Array) -> Graph:
@@ -32,7 +32,7 @@ def quantized(model: onnx.ModelProto, folder: Path, **samples: Array) -> Graph:
 
 def both(model: onnx.ModelProto, graph: Graph, *samples: Array, output: int = 0) -> tuple[Array, Array]:
     """Return an output of ONNX Runtime on the file, and of tflite-micro on the quantized graph."""
-    run, rows = runner(model, converted(model)), list(zip(*samples, strict=True))
+    run, rows = onnx_runtime.runner(model.SerializeToString(), converted(model)), list(zip(*samples, strict=True))
     answer = oracle.run(write_tflite(graph), [list(map(quantize, row, graph.inputs, strict=True)) for row in rows])
     ours = [source.real(outputs[output], graph.outputs[output]) for outputs in answer.outputs]
     return np.array([run(row)[output] for row in rows]), np.array(ours)
@@ -131,7 +131,6 @@ def creeping() -> onnx.ModelProto:
     return net.model(net.then("MatMul", net.weights(4, 2)).last, state)
 
 
-@needs_runtime
 @pytest.mark.long
 def test_a_state_that_grows_too_slowly_to_show_in_the_samples(tmp_path: Path) -> None:
     x = noise(40, 4) + np.float32([0, 0, 0, 1])
@@ -145,7 +144,6 @@ def test_a_state_that_grows_too_slowly_to_show_in_the_samples(tmp_path: Path) ->
     assert np.abs(ours - exact).max() < 0.1
 
 
-@needs_runtime
 @pytest.mark.long
 def test_the_growth_of_an_output_does_not_count_as_its_signal(tmp_path: Path) -> None:
     """After a million frames, the output is in the hundreds but varies by about 1. So the terms must be exact."""
@@ -262,7 +260,6 @@ def attention(form: str, masked: float) -> tuple[onnx.ModelProto, list[Array]]:
     return net.then("Softmax").model(), [np.stack([one] * 40) for one in others]
 
 
-@needs_runtime
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("form", "masked"),
@@ -298,7 +295,6 @@ def embedding() -> onnx.ModelProto:
     return net.then("Flatten").then("MatMul", net.weights(3, 48).T).model()
 
 
-@needs_runtime
 @pytest.mark.long
 def test_tokens_stay_integers_and_their_table_becomes_int8(tmp_path: Path) -> None:
     tokens = np.random.default_rng(0).integers(50, size=(100, 1, 6), dtype=np.int32)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import onnx
+import onnxruntime
 import pytest
 
 import gossamer as gs
@@ -25,7 +26,7 @@ from gossamer.codegen.quantization.tasks.finding import find_tasks
 from gossamer.codegen.quantization.tasks.task import Answers
 from gossamer.codegen.quantization.tasks.values import Values
 from tests.messages import mentions
-from tests.onnx.nets import Net, converted, needs_runtime, session_of
+from tests.onnx.nets import Net, converted
 from tests.onnx.test_quantization_loss import dense, normal, sound, warnings_in
 from tests.onnx.test_quantized_sequences import both, grid
 
@@ -99,7 +100,7 @@ def test_classes_without_a_sample_are_named():
 
 
 def classified(x):
-    session = session_of(sound().model())
+    session = onnxruntime.InferenceSession(sound().model().SerializeToString())
     return np.array([session.run(None, {"x": one[None]})[0].argmax() for one in x])
 
 
@@ -137,7 +138,6 @@ def weighing():
     return Net([1, 4]).then("Gemm", weights, transB=1).model(), x, x @ weights.T
 
 
-@needs_runtime
 @pytest.mark.long
 def test_a_precise_regression_gets_a_warning_and_auto_repairs_it(tmp_path):
     model, x, y = weighing()
