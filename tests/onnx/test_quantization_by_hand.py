@@ -8,12 +8,14 @@ import math
 import numpy as np
 import pytest
 
+from gossamer.codegen.inspection import source
 from gossamer.codegen.ir import Array, DType, Graph
 from gossamer.codegen.program import compile_graph
 from gossamer.codegen.quantization import ranges
 from gossamer.codegen.quantization.cycles import cycles
 from gossamer.codegen.quantization.fidelity import Fidelity, OutputFidelity
 from gossamer.codegen.quantization.search import Search
+from tests.messages import mentions
 from tests.onnx.nets import Net, converted
 
 WIDTHS = (8, 200, 16, 300, 12, 100, 4)
@@ -96,3 +98,11 @@ def test_the_range_of_least_error() -> None:
     shares = np.arange(4, 41, 2) / 40
     least = min(map(error, itertools.product(-4 * shares, 9 * shares)))
     assert error(ranges._least_error(histogram, -4, 9)) < 1.01 * least
+
+
+def test_the_distance_from_another_runtime() -> None:
+    program = compile_graph(converted(Net([1, 4]).then("Abs").model()))
+    inputs = [[np.float32([[1, -2, 3, -8]])], [np.float32([[1, 1, 1, np.nan]])]]
+    for error, lines in (2**-8, 1), (2**-6, 2):  # a thousandth of 8 is usual
+        found = source.compare(program, lambda x, error=error: [abs(x[0]) + np.array([error, 0, 0, 0])], "it", inputs)
+        assert len(found) == lines and mentions(found[0], f"it: {error:.2g},", f"average {error / 4:.2g},", "up to 8")

@@ -29,12 +29,12 @@ def interpret(test: partial[None], monkeypatch: pytest.MonkeyPatch, inputs: slic
         draw = draw or partial(random_inputs, count=on_chip.INPUTS)
         return on_chip.agree(*given, draw=lambda graph: draw(graph)[inputs], **options)
 
-    monkeypatch.setattr(on_chip, "run_together", _run)
+    monkeypatch.setattr(on_chip, "run_together", run_together)
     monkeypatch.setattr(sys.modules[test.func.__module__], "agree", agree)
     test()
 
 
-def _run(programs: Sequence[Program], rows: Array, offset: int, _is_windowed: bool) -> Array:
+def run_together(programs: Sequence[Program], rows: Array, offset: int, _is_windowed: bool) -> Array:
     """Give each model its part of each row, so that inputs begin anywhere as they do on the chip."""
     models, found = host.build(programs), []
     for row in rows:

@@ -8,10 +8,13 @@ from types import SimpleNamespace
 import pytest
 
 from gossamer.codegen.inspection import host
+from gossamer.codegen.ir import Padding
+from tests.emu import on_chip
 from tests.emu import test_vector_layers as layers
 from tests.emu import test_vector_sums as sums
 from tests.emu.test_vector_sums import forms  # noqa: F401
-from tests.tflite.as_on_chip import interpret, name_of
+from tests.tflite.as_on_chip import interpret, name_of, run_together
+from tests.tflite.chains import Chain
 
 pytestmark = pytest.mark.usefixtures("together")
 
@@ -25,6 +28,16 @@ CASES = [
 @pytest.mark.parametrize("case", CASES, ids=name_of)
 def test_as_on_the_chip(case: partial[None], monkeypatch: pytest.MonkeyPatch) -> None:
     interpret(case, monkeypatch)
+
+
+def test_depthwise_layers_of_one_pixel_and_of_eight_channels(monkeypatch: pytest.MonkeyPatch) -> None:
+    streaming, narrow = Chain((1, 3, 3, 20)), Chain((1, 3, 4, 8))
+    streaming.conv(None, 3, padding=Padding.VALID)
+    streaming.conv(2)
+    for taps in (1, 3, 2):
+        narrow.conv(None, taps)
+    monkeypatch.setattr(on_chip, "run_together", run_together)
+    assert on_chip.agree([streaming.graph(), narrow.graph()], count=1) == {"": 5}
 
 
 def test_a_lane_without_a_formula(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:

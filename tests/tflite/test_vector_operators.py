@@ -17,6 +17,7 @@ pytestmark = pytest.mark.usefixtures("together")
 CASES = {
     partial(layers.test_functions_of_two_values, "SUB"): slice(1),
     partial(layers.test_functions_of_two_values, "MUL"): slice(1),
+    partial(layers.test_a_constant_for_every_pixel_of_few_channels): slice(1),
     partial(layers.test_ends_of_unsigned_bytes): slice(1),
     partial(normalization.test_normalizations_have_the_bits_of_tflite_micro, 0): slice(1),
     partial(operators.test_recurrent_layers, 0): slice(1),
