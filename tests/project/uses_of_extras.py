@@ -156,7 +156,7 @@ def use_hil():
 
 
 def use_scale():
-    Path("study.toml").write_text('[study]\nexperiment = "mine/experiment.toml"\nseeds = 2\n')
+    Path("study.toml").write_text('[study]\nname = "mine"\nexperiment = "mine/experiment.toml"\nseeds = 2\n')
     gossamer("study study.toml --engine ray --out study")
     assert Path("study/summary.md").is_file()
 

@@ -49,9 +49,7 @@ def test_presses_and_typed_lines_become_numbers(doing: str, done: str) -> None:
     assert ",".join(re.findall(r"\[(.*?)\]", use_controls(doing))) == done
 
 
-@pytest.fixture(
-    scope="module", params=["words", "camera", pytest.param("machine", marks=pytest.mark.slow)]
-)
+@pytest.fixture(scope="module", params=["words", "camera", pytest.param("machine", marks=pytest.mark.slow)])
 def starter(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> tuple[str, Path, list[str]]:
     """Return the kind, the folder in which `new` ran, and the commands that it printed."""
     folder = tmp_path_factory.mktemp(request.param)
