@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import struct
+import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,10 +14,12 @@ from typing import Any
 import pytest
 
 from gossamer.errors import NodeLostError, RunError
+from gossamer.link import emulated_time
 from gossamer.link.emulated_time import EmulatedTime
 from gossamer.network import Timetable
 from gossamer.spec.constants import COORDINATOR, MessageType
 from gossamer.spec.wire import Frame, pack_frame
+from tests.link.clock import Clock
 from tests.link_fakes import KEY, small_job
 from tests.messages import mentions
 
@@ -102,6 +105,21 @@ def test_only_the_silent_node_is_blamed_and_a_report_with_another_key_does_not_c
     with pytest.raises(NodeLostError, match="hangs") as caught:
         clock.receive(1.0)
     assert caught.value.nodes == (1,) and clock.clock_s() == 0
+
+
+def test_nodes_may_be_silent_for_20_s_and_100_times_their_work(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(emulated_time.Speeds, "work_s", lambda *_: 0.125)
+    real = Clock(monkeypatch, emulated_time, sys.modules[__name__])
+    clock, _ = started(tmp_path)
+    with pytest.raises(NodeLostError, match="hangs"):
+        clock.receive(1.0)
+    assert real.passed_s == pytest.approx(20 + 100 * 2 * 0.125, abs=0.01)  # The start took a millisecond.
+
+
+def test_data_comes_when_its_work_ends_and_a_second_report_is_ignored(tmp_path: Path) -> None:
+    clock, script = started(tmp_path)
+    script.said = [data := (0, frame(0, 16)), work(0, 1000), work(0, 5), work(1, 2000)]
+    assert clock.receive(1.0) == [data] and clock.clock_s() == 0.001
 
 
 def test_a_coordinator_that_was_suspended_blames_no_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
