@@ -1,7 +1,5 @@
 """Fake nodes whose answers take a chosen time on a scripted clock."""
 
-from functools import partial
-
 from tests.link.clock import Clock
 from tests.link_fakes import FakeLine
 
@@ -22,7 +20,7 @@ class TimedLine(FakeLine):
             self.sent.append((self.clock.passed_s, node, frame))
             own.take(frame)
             if time_s := self.answer_s.get((node, frame[1])):
-                self.clock.after(time_s, partial(own.out.extend, own.out[:]))
+                self.clock.after(time_s, lambda said=tuple(own.out): own.out.extend(said))
                 own.out.clear()
 
     def receive(self, timeout_s):
