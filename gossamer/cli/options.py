@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Annotated, Any, Final, override
 
 import typer
-import typer.core
 
 REFUSED: Final[Any] = typer.BadParameter.__mro__[2]  # typer names the base class of its errors only from 0.28 on.
 ERROR_EXIT = 2
@@ -90,7 +89,7 @@ def _hide_type(parameter: Any) -> None:
     parameter.get_help_record = row
 
 
-class Commands(typer.core.TyperGroup):
+class Commands(typer.core.TyperGroup):  # ty: ignore[possibly-missing-submodule]
     """List commands with the whole first line of what they do, and their parameters without Python's types."""
 
     def __init__(self, **settings: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any, Final, override
 
-import typer.core
+import typer
 
 _ARGUMENTS: Final = "Arguments"
 _OTHERS: Final = "Options"
@@ -17,7 +17,7 @@ _PURPOSES: Final = {
 }
 
 
-class RunCommand(typer.core.TyperCommand):
+class RunCommand(typer.core.TyperCommand):  # ty: ignore[possibly-missing-submodule]
     """Print each option under the heading that `_PURPOSES` gives it, or else among the first ones."""
 
     @override
