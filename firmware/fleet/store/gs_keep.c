@@ -414,7 +414,9 @@ static gs_err_t adopt(gs_keep_t *keep)
         keep->stored.marks = NAMED; /* The stamp is gone, but the records of classes may not be. */
     }
     drop_unusable(keep);
-    if (is_damaged && keep->image.names && keep->stored.marks & NAMED) {
+    /* A whole record that has become zeros looks struck out, not damaged. But the stamp's image has recorded all its classes. */
+    const bool is_same_image = keep->stored.image_crc == keep->image.stamp.image_crc;
+    if ((is_damaged || is_same_image) && keep->image.names && keep->stored.marks & NAMED) {
         restore_classes(keep);
     }
     give_ids(keep);

@@ -15,7 +15,7 @@ pytestmark = both_builds
 
 WIDE = "fleet.front.window=8", "fleet.front.step=8"  # 96 features, as in the starter `words`
 ENTRY_BYTES = 8 + 28 + 96
-STAMPS, REMOVAL, GAPS = (3, 18), 17, 21  # kinds of records
+STAMPS, CLASS, REMOVAL, GAPS = (3, 18), 4, 17, 21  # kinds of records
 
 
 @pytest.fixture
@@ -440,6 +440,18 @@ def test_samples_keep_their_class_if_its_record_is_lost_and_the_classes_have_mov
         taught = [(3 - label, features) for label, features in taught]
     start(house, 0)
     assert house.samples(0)[0] == sorted(taught)
+
+
+@pytest.mark.parametrize("house", ["network"], indirect=True)
+def test_samples_keep_their_class_if_its_whole_record_has_become_zeros(house: House) -> None:
+    """The log takes such bytes for a torn record that was struck out, and finds no damage."""
+    start(house, 0)
+    taught = teach(house, 0, 8)
+    _, first, _, last = (record for record in house.records(0) if record.kind == CLASS)
+    house.damage(0, first.offset, last.offset - first.offset, 0)
+    for _ in range(2):
+        start(house, 0)
+        assert house.samples(0)[0] == sorted(taught)
 
 
 # --- an old copy of a flash ---
