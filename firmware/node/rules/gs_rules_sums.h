@@ -122,7 +122,8 @@ GS_INLINE float gs_rules_add_some(float total, const float *terms, const float *
     return total;
 }
 
-static inline float gs_rules_add_terms(float total, const float *terms, uint32_t count)
+/* `terms` is not const, or gcc would take the call for a read of the whole buffer, and warn that it may be uninitialized. */
+static inline float gs_rules_add_terms(float total, float *terms, uint32_t count)
 {
     return gs_rules_add_some(total, terms, NULL, count);
 }
