@@ -19,6 +19,7 @@ KEY = base64.b64encode(bytes(range(32))).decode()
 def esphome(*words, cwd, python=PYTHON):
     """Run a command of ESPHome, where Gossamer's Python is not to be had."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    environment["CPLUS_INCLUDE_PATH"] = str(Path(__file__).with_name("audio_libs"))
     command = [python, *words] if words[0].endswith(".py") else [python, "-m", "esphome", *words]
     return subprocess.run(
         command, cwd=cwd, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True

@@ -11,7 +11,13 @@ static constexpr uint32_t WATCH_MS = 5000;
 
 void MicrophoneInput::setup()
 {
-    source_->add_data_callback([this](const std::vector<uint8_t> &bytes) { take(bytes); });
+    source_->add_data_callback([this](const auto &sound) {
+        if constexpr (requires { sound.size(); }) {
+            take(sound);
+        } else {
+            take(sound.data); // From 2026.11 on, ESPHome passes an AudioCapture instead of a vector.
+        }
+    });
     is_set_up_ = true;
     apply_enabled();
     set_interval(WATCH_MS, [this] {
@@ -35,7 +41,7 @@ void MicrophoneInput::apply_enabled()
 }
 
 // In the microphone's task.
-void MicrophoneInput::take(const std::vector<uint8_t> &bytes)
+void MicrophoneInput::take(std::span<const uint8_t> bytes)
 {
     std::vector<int16_t> samples;
     samples.reserve(bytes.size() / (halves_ ? 4 : 2) + 1);

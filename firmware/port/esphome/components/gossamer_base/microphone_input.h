@@ -5,6 +5,7 @@
 #ifdef USE_MICROPHONE
 
 #include <array>
+#include <span>
 
 #include "esphome/components/microphone/microphone_source.h"
 #include "input.h"
@@ -26,7 +27,7 @@ class MicrophoneInput : public Input
     static constexpr size_t TAPS = 23;
 
     void apply_enabled() override;
-    void take(const std::vector<uint8_t> &bytes);
+    void take(std::span<const uint8_t> bytes);
     int16_t low_pass() const;
 
     microphone::MicrophoneSource *source_;
