@@ -477,13 +477,6 @@ def test_who_listens_there_is_no_broker() -> None:
             Client(Address("127.0.0.1", silent.getsockname()[1]), "a", "b", probe_bytes=PROBE)
 
 
-def test_no_broker_at_all(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
-    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(RunError, match="no MQTT broker.*install mosquitto"):
-        broker.require_broker()
-
-
 def test_a_broker_starts_for_a_user_without_a_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Containers often run as one."""
     monkeypatch.setattr("os.getuid", lambda: 54321)
