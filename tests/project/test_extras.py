@@ -89,3 +89,19 @@ def test_each_platform_is_resolved_without_our_pins_and_one_failure_fails_the_st
     command, environment = calls["aarch64-apple-darwin"]
     assert len(calls) == 5 and {f"--extra={extra}" for extra in EXTRAS} < set(command)
     assert environment["UV_DEFAULT_INDEX"] == "mine" and "UV_CONSTRAINT" not in environment
+
+
+@pytest.mark.parametrize(("named", "expected"), [([], ["base", *EXTRAS]), (["tf"], ["tf"])])
+def test_each_extra_is_used_in_a_folder_of_its_own_outside_the_checkout(named, expected, script, monkeypatch):
+    folders = {}
+
+    def run(command, cwd=None, **options):
+        if "build" in command:
+            Path(command[-1], "gossamer.whl").touch()
+        elif script["USES"] in command:
+            folders[command[-1]] = cwd
+        return subprocess.CompletedProcess(command, 0, "")
+
+    monkeypatch.setattr(subprocess, "run", run)
+    assert script["main"](["install", *named]) and list(folders) == expected
+    assert len(set(folders.values())) == len(expected) and not any(ROOT in one.parents for one in folders.values())
