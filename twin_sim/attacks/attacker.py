@@ -68,11 +68,9 @@ class Attacker:
 
     def _failure(self, view: AttackView, what: str, error: BaseException | None = None) -> RunError:
         file, line = definition(self._function)
-        where = (error and line_in(file, error)) or f"{file}:{line}"
+        where = (line_in(file, error) if error else None) or f"{file}:{line}"
         return RunError(
-            f"in round {view.round}, the attack of node {view.liar} on node {view.victim} {what}",
-            where,
-            _FIX,  # ty: ignore[invalid-argument-type]
+            f"in round {view.round}, the attack of node {view.liar} on node {view.victim} {what}", where, _FIX
         )
 
     def _checked(self, result: Any, given_field: Any, true: Content) -> Content:
