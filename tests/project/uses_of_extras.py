@@ -39,7 +39,7 @@ def use_dev():
 
 def use_docs():
     Path("docs").mkdir()
-    Path("docs/index.md").write_text("# Mine\n")
+    Path("docs", "index.md").write_text("# Mine\n")
     Path("mkdocs.yml").write_text("site_name: Mine\n")
     subprocess.run([PROGRAMS / "zensical", "build", "-f", "mkdocs.yml"], check=True)
     assert Path("site/index.html").is_file()
