@@ -101,6 +101,16 @@ RELEASE_FILES: Final = (
     "tests/forests/test_*.py",
     "tests/emu/test_forests.py",
     "tests/emu/test_renode.py",
+    "tests/fleet/config/test_speech_entry.py",
+    "tests/fleet/image/test_*speech*.py",
+    "tests/fleet/front_ends/test_vibration.py",
+    "tests/fleet/learners/test_machine.py",
+    # The rare paths of a clone's setup, and what other systems are compared with
+    "tests/project/test_installer.py",
+    "tests/project/test_python_version.py",
+    "tests/systems/test_*.py",
+    # A reproduced paper
+    "tests/study/test_two_castles.py",
 )
 _ALL_LONG: Final = re.compile(r"^pytestmark = (\[\s+|.*)pytest\.mark\.(long|slow)\b", re.MULTILINE)
 _TIMES: Final = Path(__file__).with_name("times.tsv")  # .ci/times.py writes it.

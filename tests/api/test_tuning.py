@@ -134,7 +134,7 @@ for seed in range(first, first + 50):
 """
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_200_runs_of_four_processes_get_200_folders() -> None:
     write_file(sections(experiment={"name": "e", "nodes": 2, "rounds": 1}))
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}

@@ -13,7 +13,7 @@ def _chosen() -> list[object]:
     if named := os.environ.get("GOSSAMER_PARTS", ""):
         return [named]
     plain = [name for name, build in BUILDS.items() if not build.checked]
-    marks = {"usual": (), "clang-O2": pytest.mark.slow}
+    marks = {"usual": (), "clang-O2": pytest.mark.slow, "clang-fast": pytest.mark.slow}
     return [pytest.param(name, marks=marks.get(name, pytest.mark.long)) for name in plain]
 
 

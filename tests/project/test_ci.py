@@ -277,6 +277,15 @@ def test_every_test_has_a_time_limit(pytestconfig: pytest.Config) -> None:
     assert float(pytestconfig.getini("timeout")) > max(float(row["duration_s"]) for row in TIMES)
 
 
+def test_the_recorded_times_are_within_the_budgets() -> None:
+    assert {row["step"] for row in TIMES} == {"quick", "long", "realtime", "release"}
+    assert sum(float(row["cpu_s"]) for row in TIMES if row["step"] != "release") <= 4200
+    # With an empty cache, these are the first to need a fleet's runtime and the ESP-IDF node, and so compile them.
+    limits_s = dict.fromkeys(["tests/arduino/test_library.py", "tests/hil/idf/test_flashing.py"], 10)
+    quick = {row["file"]: float(row["cpu_s"]) for row in TIMES if row["step"] == "quick"}
+    assert [file for file, cpu_s in quick.items() if cpu_s > limits_s.get(file, 5)] == []
+
+
 def updated_times(folder: Path, rows: dict[str, float], reports: dict[str, list[str]]) -> list[str]:
     """Run .ci/times.py on a table of long files. Each case, given as `file name [element]`, takes 2 CPU seconds."""
 

@@ -235,6 +235,7 @@ def test_a_trial_with_secret_noise_has_no_command(tmp_path):
     assert "noise was secret" in report_body() and "gossamer report" not in report_body()
 
 
+@pytest.mark.slow(after=1)
 @pytest.mark.parametrize(("situations", "cases"), [(1, 1000), (100, 10), (1000, 1)])
 def test_the_page_of_1000_trials_has_at_most_5_mb(situations, cases, tmp_path, monkeypatch):
     """All trials share one noisy outcome of 3,000 rounds, and each has five warnings."""
