@@ -15,6 +15,7 @@ from gossamer.fleet.firmware.arduino.sketchbook import sketchbooks
 from gossamer.fleet.firmware.arduino.sources import PORT
 from gossamer.fleet.firmware.build import places_of, table_of
 from gossamer.native import FIRMWARE
+from gossamer.util.cache import cache_folder
 from tests.arduino.fleets import PLANTS, write_library
 
 BUILD = ["fleet", "build", "plants.toml", "--package", "arduino"]
@@ -23,6 +24,7 @@ BUILD = ["fleet", "build", "plants.toml", "--package", "arduino"]
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(cache_folder().parent))  # Another home would compile everything again.
     monkeypatch.setattr(Path, "home", lambda: tmp_path / "home")
     for variable in [name for name in os.environ if name.startswith("ARDUINO_")]:
         monkeypatch.delenv(variable)
