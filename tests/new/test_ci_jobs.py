@@ -146,7 +146,7 @@ def test_the_jobs_pin_the_installed_packages_and_those_that_they_need(new):
         ("pytest", pytest.__version__),
     ):
         assert f'\n{name}=={version} ; python_version == "{python}"\n' in pins
-    assert "gossamer-twin" not in pins and "mypy==" not in pins, "only the extras that the jobs install count"
+    assert "gossamer-twin" not in pins and "ruff==" not in pins, "only the extras that the jobs install count"
 
 
 def test_only_versions_that_an_index_can_have_are_pinned(tmp_path, monkeypatch):
