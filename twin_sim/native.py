@@ -16,7 +16,6 @@ from gossamer.place import Row
 from gossamer.spec.constants import KEY_BYTES
 from gossamer.twin_sim.checkpoints import packed_checkpoints, stored_slots
 from gossamer.twin_sim.draft_nodes import nodes_for
-from gossamer.twin_sim.native_nodes import node_parts
 from gossamer.twin_sim.native_rounds import NativeCoordinator
 from gossamer.twin_sim.state import StateFile
 from gossamer.twin_sim.watching import NodeStates
@@ -25,12 +24,12 @@ from gossamer.twin_sim.watching import NodeStates
 class NativePlace:
     """Simulate all nodes with the firmware core (`gossamer.place.Place`)."""
 
-    def __init__(self, job: Job, run_dir: Path, threads: int | None = None) -> None:
+    def __init__(self, job: Job, run_dir: Path, threads: int | None = None, engine: str = "native") -> None:
         self._job = job
         self._ids = range(job.experiment.experiment.nodes)
         self._state = StateFile(run_dir / "state" / "native.npz")
         self._key = secrets.token_bytes(KEY_BYTES)
-        self._nodes = nodes_for(job, self._key, threads)
+        self._nodes = nodes_for(job, self._key, threads, engine)
         self._coordinator: NativeCoordinator | None = None
         self._rounds_done = 0
         self._is_watched: Callable[[int], bool] = lambda number: False
@@ -38,8 +37,7 @@ class NativePlace:
     @property
     def facts(self) -> dict[str, Any]:
         """Describe the engine and a node's memory."""
-        parts = node_parts(self._job.image)
-        return {"engine": "native", "node_bytes": sum(parts.values()), "node_parts": parts}
+        return self._nodes.facts
 
     def __enter__(self) -> Self:
         return self

@@ -32,6 +32,7 @@ struct gs_lender {
     uint8_t *first_bench;              /* The bench to use during gs_node_init. */
     gs_lender_checklist_t *checklists; /* One for each place of the FIFO. */
     bool has_fragment;                 /* The frame that the node is taking came through gs_node_on_fragment. */
+    const gs_foreign_t *foreign;       /* See gs_node_foreign. */
     /* See gs_lender_begin_message. */
     void (*begin_message)(gs_lender_t *lender, const gs_lender_contents_t *contents);
     bool lends_weights; /* begin_message has chosen to lend the weights instead of a copy; see gs_loan_t. */

@@ -144,11 +144,38 @@ gs_err_t gs_node_tell_error(gs_node_t *node, gs_err_t err);
 /* Send a message to `dst` in as many frames as it takes; counts data frames. */
 void gs_node_send(gs_node_t *node, uint8_t type, uint16_t dst, const uint8_t *payload, size_t len);
 
+/* What a port of the simulator computes instead of the core, with the contracts of gs_nn_gradient and gs_nn_measure. */
+typedef struct {
+    float (*gradient)(gs_node_t *node, const gs_batch_t *batch, bool drops); /* of node->w, to node->gradient */
+    void (*measure)(gs_node_t *node, const float *w, const gs_batch_t *batch, float *loss, float sums[GS_SUMS]);
+} gs_foreign_t;
+
+/* Those functions, or NULL if the core computes. Only builds with vectors have any. */
+const gs_foreign_t *gs_node_foreign(const gs_node_t *node);
+
+static inline bool gs_node_is_foreign(const gs_node_t *node)
+{
+    return GS_LANES > 1 && gs_node_foreign(node);
+}
+
+/* For such a port, before a round's first step: list the samples of all its batches, [local_steps][batch]. */
+void gs_round_list_batches(gs_node_t *node, uint16_t *rows);
+
+/* Whether nothing but the optimizer needs a node's gradients, so that such a port may take all steps of the round. */
+bool gs_round_only_descends(const gs_node_t *node);
+
+/* Go on after the port has taken them; `loss` is the sum of their losses. */
+void gs_round_end_descent(gs_node_t *node, float loss);
+
 /* gs_nn_measure with the node's memory. */
 static inline void gs_node_measure(gs_node_t *node, const float *w, const gs_batch_t *batch, float *loss,
                                    float sums[GS_SUMS])
 {
 #if GS_LANES > 1
+    if (gs_node_is_foreign(node)) {
+        gs_node_foreign(node)->measure(node, w, batch, loss, sums);
+        return;
+    }
     if (node->transposed) {
         gs_perceptron_measure(&node->config.model, w, batch, loss, sums, node->scratch, node->transposed);
         return;
@@ -161,6 +188,9 @@ static inline void gs_node_measure(gs_node_t *node, const float *w, const gs_bat
 static inline float gs_node_task_gradient(gs_node_t *node, const gs_batch_t *batch)
 {
     const gs_config_t *config = &node->config;
+    if (gs_node_is_foreign(node)) {
+        return gs_node_foreign(node)->gradient(node, batch, true);
+    }
     gs_rng_t dropout;
     gs_rng_init(&dropout, config->seed, GS_STREAM_DROPOUT, node->round, node->id);
     return gs_nn_gradient(&config->model, node->w, batch, &dropout,

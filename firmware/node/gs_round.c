@@ -107,13 +107,22 @@ static void tell_done(gs_node_t *node, uint32_t phase)
 
 /* --- a round (SPEC.md 4.3) -------------------------------------------------------------------------------------- */
 
+const gs_foreign_t *gs_node_foreign(const gs_node_t *node)
+{
+    return gs_node_is_lender(node) ? ((const gs_lender_t *)(const void *)node)->foreign : NULL;
+}
+
+bool gs_round_only_descends(const gs_node_t *node)
+{
+    const gs_config_t *config = &node->config;
+    return !node->objective && !config->model.plan && !gs_rules_see_gradient(node) &&
+           !(node->samplewise && node->samplewise->gradient) && gs_score_of(config).source != GS_FROM_STEPS;
+}
+
 /* Whether the node is a simulated perceptron with vectors, and nothing but the optimizer needs its gradient. */
 static bool descends_directly(const gs_node_t *node)
 {
-    const gs_config_t *config = &node->config;
-    return GS_LANES > 1 && node->transposed && !node->objective && !config->model.plan &&
-           !gs_rules_see_gradient(node) && !(node->samplewise && node->samplewise->gradient) &&
-           gs_score_of(config).source != GS_FROM_STEPS;
+    return GS_LANES > 1 && node->transposed && gs_round_only_descends(node) && !gs_node_is_foreign(node);
 }
 
 /* Whether the weights of the round's start serve only to recover from divergence, and the descent saves them if need be. */
@@ -309,6 +318,23 @@ static void descend_directly(gs_node_t *node)
         gs_perceptron_descend(&config->model, node->w, &descent, &node->train_loss, node->scratch, node->transposed);
     gs_frugal_guard(node, false);
     end_training(node, is_surely_finite);
+}
+
+void gs_round_list_batches(gs_node_t *node, uint16_t *rows)
+{
+    for (const uint32_t batch = node->config.batch; node->cursor < node->local_steps; rows += batch) {
+        memcpy(rows, take_batch(node), batch * sizeof *rows);
+    }
+    node->cursor = 0; /* The first draw renews the deck, so the steps will draw the same batches. */
+}
+
+void gs_round_end_descent(gs_node_t *node, float loss)
+{
+    const bool scores = node->samplewise && node->samplewise->score_batch;
+    node->train_loss = loss;
+    end_training(node, false);
+    node->cursor = scores ? node->local_steps : 0;
+    node->phase = scores ? GS_PHASE_TRAIN : GS_PHASE_VALIDATE;
 }
 #endif
 

@@ -148,7 +148,7 @@ def tuning_flags(image: bytes) -> tuple[str, ...]:
     words = parsed.config
     model = Model.from_words(words)
     # A node that only follows the lowest layers of a perceptron takes the general path too.
-    is_general = not model.is_perceptron or any(method.lowest for _, method in roles.entries)
+    is_general = not (model.is_perceptron or model.is_foreign) or any(method.lowest for _, method in roles.entries)
     is_used = {
         "convolutions": any(layer.kind in _CONVOLUTION_KINDS for layer in model.layers),
         "products": is_general,

@@ -13,8 +13,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import fmath
-from gossamer.spec.constants import CHUNK_WEIGHTS, LayerKind, Reduce, Unit
+from gossamer.spec.constants import CHUNK_WEIGHTS, Reduce, Unit
 from gossamer.spec.nn import Model, ordered_sum
+from gossamer.spec.nn.model import NORMS
 
 F32 = NDArray[np.float32]
 I64 = NDArray[np.int64]
@@ -36,7 +37,7 @@ class Units:
         first = 0
         for number, block in enumerate(self.model.trainable):
             edge, end = block.at + block.weights, block.at + block.size
-            biases = np.arange(end - edge)
+            biases, layer = np.arange(end - edge), self.model.layers[block.layer]
             shape = (block.outputs, block.taps, block.inputs)
             outputs, _, inputs = np.unravel_index(np.arange(block.weights), shape)
             match self.kind:
@@ -51,7 +52,7 @@ class Units:
                     first += channels + block.bias
                 case Unit.LAYER:
                     result[block.at : end] = number
-                case Unit.CHUNK if self.model.layers[block.layer].kind in (LayerKind.NORM, LayerKind.BATCH_NORM):
+                case Unit.CHUNK if layer.kind in NORMS or layer.holds_statistics:
                     result[block.at : end] = first
                     first += 1
                 case Unit.CHUNK:

@@ -170,5 +170,5 @@ def test_kinds_and_paddings_are_all_tried() -> None:
     layers = [layer for _, layers, *_ in CASES.values() for layer in layers]
     layers += [layer for seed in range(60) for layer in branching_network(seed)[0].model.layers]
     tried = {layer.kind for layer in layers}
-    assert tried == set(LayerKind) - {LayerKind.SIGMOID, LayerKind.TANH}  # in conformance/test_tasks.py
+    assert tried == set(LayerKind) - {LayerKind.SIGMOID, LayerKind.TANH, LayerKind.TENSOR}  # in other files
     assert {layer.padding for layer in layers} == set(Padding)

@@ -36,7 +36,7 @@ def step_cycles(*options):
 @pytest.mark.parametrize("table", [2, 3])
 def test_every_kind_of_layer_has_fitted_terms(density, table):
     model = load_experiment(FILE, [EVERY_KIND]).network
-    assert {layer.kind for layer in model.layers} == set(LayerKind)
+    assert {layer.kind for layer in model.layers} == set(LayerKind) - {LayerKind.TENSOR}  # which computes nothing
     fitted = Table.load(CYCLE_TABLES[table]).instructions
     frozen = replace(model, layers=(model.layers[0], *(replace(layer, frozen=True) for layer in model.layers[1:])))
     for features in FeatureType:

@@ -288,6 +288,7 @@
 #define GS_KIND_MULTIPLY 15u
 #define GS_KIND_CHANNEL_DROPOUT 16u
 #define GS_KIND_BATCH_NORM 17u
+#define GS_KIND_TENSOR 18u
 
 /* What a node does with a layer's parameters (SPEC.md 3.10). */
 #define GS_ROLE_SHARED 0u

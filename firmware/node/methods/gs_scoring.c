@@ -25,7 +25,11 @@ static void scoring_add_gradients(gs_node_t *node, const uint16_t *rows, uint32_
     const gs_score_t score = gs_score_of(&node->config);
     for (uint32_t s = 0; s < count; ++s) {
         const gs_batch_t sample = {.samples = &node->samples, .rows = rows + s, .count = 1};
-        (void)gs_nn_gradient(model, node->w, &sample, NULL, 0, node->gradient, node->scratch);
+        if (gs_node_is_foreign(node)) {
+            (void)gs_node_foreign(node)->gradient(node, &sample, false);
+        } else {
+            (void)gs_nn_gradient(model, node->w, &sample, NULL, 0, node->gradient, node->scratch);
+        }
         for (uint32_t p = 0; p < model->parameters; ++p) {
             node->average[p] = node->average[p] + gs_score_term(score, node->gradient[p], node->w[p]);
         }

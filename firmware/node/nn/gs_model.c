@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "../base/gs_lane_count.h"
 #include "../base/gs_tuned.h"
 #include "../base/gs_words.h"
 
@@ -197,6 +198,30 @@ static void read_layer(gs_words_t *reader, uint32_t base, gs_model_t *model, uin
     }
 }
 
+/* Read a TENSOR as the CONV or BATCH_NORM whose parameters lie in the same way, so that units and messages need no case
+   of their own for it. Its neighbours do not constrain its shape. */
+static void read_tensor(gs_words_t *reader, uint32_t base, gs_model_t *model, gs_layer_t *layer)
+{
+    const bool holds_statistics = gs_words_at(reader, base + GS_LAYER_GROUPS) == 1;
+    const uint32_t outputs = gs_words_at(reader, base + GS_LAYER_OUTPUTS);
+    const uint32_t taps = holds_statistics ? GS_STATISTIC_WORDS : gs_words_at(reader, base + GS_LAYER_KERNEL_HEIGHT);
+    const uint32_t inputs = holds_statistics ? 1 : gs_words_at(reader, base + GS_LAYER_KERNEL_WIDTH);
+    if (outputs < 1 || outputs > GS_PARAMETERS_MAX || (uint64_t)taps * inputs > GS_PARAMETERS_MAX / outputs) {
+        gs_words_refuse(reader, base + GS_LAYER_OUTPUTS);
+    }
+    *layer = (gs_layer_t){.kind = holds_statistics ? GS_KIND_BATCH_NORM : GS_KIND_CONV,
+                          .role = GS_ROLE_SHARED,
+                          .lacks_bias = (gs_words_at(reader, base + GS_LAYER_KIND) & GS_WITHOUT_BIAS) != 0,
+                          .y = {.in = 1, .out = 1, .kernel = taps},
+                          .x = {.in = 1, .out = 1, .kernel = 1},
+                          .channels = holds_statistics ? outputs : inputs,
+                          .outputs = outputs,
+                          .option = holds_statistics ? gs_words_at(reader, base + GS_LAYER_RATE24) : 1,
+                          .weights = outputs * taps * inputs};
+    model->batchwise |= holds_statistics;
+    model->foreign = true;
+}
+
 /* --- the whole -------------------------------------------------------------------------------------------------- */
 
 static bool may_work_in_place(const gs_layer_t *layer)
@@ -364,9 +389,13 @@ static void take_layer(gs_words_t *reader, const uint8_t *further, gs_model_t *m
     const bool is_further = GS_LAYERS_ROOM > GS_LAYERS_MAX && l >= GS_LAYERS_MAX;
     const uint32_t base = is_further ? 0 : GS_CFG_LAYER0 + l * GS_LAYER_WORDS;
     gs_words_t own = {is_further ? further + 4 * GS_LAYER_WORDS * (l - GS_LAYERS_MAX) : reader->words, GS_CFG_WORDS};
-    check_words(&own, base);
-    if (own.bad_word == GS_CFG_WORDS) {
-        read_layer(&own, base, model, l);
+    if (GS_LANES > 1 && (gs_words_at(&own, base + GS_LAYER_KIND) & ~GS_WITHOUT_BIAS) == GS_KIND_TENSOR) {
+        read_tensor(&own, base, model, &model->layer[l]);
+    } else {
+        check_words(&own, base);
+        if (own.bad_word == GS_CFG_WORDS) {
+            read_layer(&own, base, model, l);
+        }
     }
     if (own.bad_word != GS_CFG_WORDS) {
         gs_words_refuse(reader, is_further ? GS_CFG_LAYERS : own.bad_word);

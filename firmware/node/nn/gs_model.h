@@ -64,6 +64,7 @@ typedef struct gs_model {
     uint32_t input;       /* place of the input among them */
     bool perceptron;      /* dense layers only, all of them trained and with a bias, logits without ReLU */
     bool batchwise;       /* a BATCH_NORM learns, so training takes all samples of a batch through each layer */
+    bool foreign;         /* the layers only hold tensors, and the simulator's port computes (SPEC.md 3.12) */
     /* Whoever reads the image sets these for any other task than the first. */
     uint8_t task;          /* GS_TASK_... */
     uint32_t target_bytes; /* of one sample */

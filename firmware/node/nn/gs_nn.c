@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../base/gs_math.h"
+#include "../exchange/gs_statistics.h"
 #include "gs_loss.h"
 #include "gs_pass.h"
 #include "gs_sweep.h"
@@ -11,6 +12,9 @@
 
 size_t gs_nn_scratch_floats(const gs_model_t *model, uint32_t batch)
 {
+    if (GS_LANES > 1 && model->foreign) {
+        return gs_statistics_count(model);
+    }
     if (gs_model_is_perceptron(model)) {
         return gs_perceptron_scratch_floats(model, batch);
     }

@@ -73,6 +73,11 @@ struct gs_native {
     gs_native_outbox_t outbox;
     gs_native_outbox_t put_aside;
     gs_native_buffer_t slots[2]; /* until WELCOME */
+    const gs_native_foreign_t *foreign;
+    gs_native_request_t request; /* The node waits while this has work that is not answered. */
+    bool is_answered;
+    gs_native_buffer_t batches; /* The rows of the round's steps. */
+    const gs_batch_t *batch;    /* of the request that `compute` is answering */
     uint32_t tensor_count;
     gs_native_tensor_t tensors[2 * GS_LAYERS_ROOM];
 };
@@ -167,10 +172,18 @@ void gs_native_put_aside(gs_native_t *native);
 /* Hand a node its mail. */
 void gs_native_deliver(const gs_native_work_t *work, gs_node_t *node);
 
-/* Work until nothing is left to do, or until the node has joined its bench's group; returns whether it has. */
+/* The core's way to a node's `foreign`. */
+extern const gs_foreign_t gs_native_computing;
+
+/* Ask `foreign` for what the node's next step will need. Returns whether the node must wait for the answer. */
+bool gs_native_look_ahead(gs_native_t *native);
+
+/* Work until nothing is left to do, until the node waits for `foreign`, or until it has joined its bench's group; returns
+   whether it has. */
 static inline bool gs_native_work_until_mean(gs_native_t *native)
 {
-    while (gs_node_step(&native->node) && !native->lender.is_deferred) {
+    while (!(native->foreign && gs_native_look_ahead(native)) && gs_node_step(&native->node) &&
+           !native->lender.is_deferred) {
     }
     return native->lender.is_deferred;
 }

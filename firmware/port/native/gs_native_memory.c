@@ -29,7 +29,9 @@ size_t gs_native_plan_bench(gs_native_t *native, const gs_arena_part_t parts[PAR
     const uint32_t first = rules && rules->policy.needs_start ? PART_GRADIENT : PART_START;
     size_t arena_bytes = 0;
     for (uint32_t i = 0; i < PARTS; ++i) {
-        if ((i >= first && i < PART_SHARD) || i == PART_ROBUST) {
+        /* A node that waits within its training leaves the bench to others. */
+        const bool outlasts_wait = native->foreign && (i == PART_START || i == PART_AVERAGE);
+        if (((i >= first && i < PART_SHARD) || i == PART_ROBUST) && !outlasts_wait) {
             native->lender.bench_at[i] = native->bench_bytes;
             native->bench_bytes += gs_native_whole_lines(parts[i].bytes);
         } else {

@@ -132,6 +132,13 @@ size_t gs_native_done(const gs_native_work_t *work)
     return i;
 }
 
+void gs_native_recount(gs_native_work_t *work)
+{
+    for (size_t i = 0; i < work->count; ++i) {
+        note_done(work, i);
+    }
+}
+
 size_t gs_native_call(gs_native_desk_t *desk, size_t wanted)
 {
     size_t here = __atomic_load_n(&desk->helpers, __ATOMIC_SEQ_CST);

@@ -40,6 +40,7 @@ _OPTIONS: Final[dict[LayerKind, tuple[str, ...]]] = {
     LayerKind.MULTIPLY: ("source",),
     LayerKind.CHANNEL_DROPOUT: ("rate24",),
     LayerKind.BATCH_NORM: ("relu", "padding", "rate24", "frozen"),
+    LayerKind.TENSOR: ("outputs", "kernel_height", "kernel_width", "groups", "rate24"),
 }
 
 
@@ -90,6 +91,8 @@ def _of_layer(number: int, layer: Layer, shapes: Sequence[Shape]) -> Iterator[_W
     for word, value in layer.words().items():
         if value and word != "kind" and word not in _OPTIONS[kind]:
             yield word, f"is {value}, but {kind.name} has no such option", "allowed 0"
+    if kind is LayerKind.TENSOR:  # It computes nothing, so only the number of all parameters limits it.
+        return
     if kind in (LayerKind.DENSE, LayerKind.CONV) and not 1 <= layer.outputs <= WIDTH_MAX:
         yield "outputs", f"is {layer.outputs}", f"allowed 1 .. {WIDTH_MAX}"
         return

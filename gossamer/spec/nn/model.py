@@ -103,7 +103,12 @@ class Layer:
     @property
     def tracks(self) -> bool:
         """Tell whether the layer normalizes by its batch in training, and keeps running statistics."""
-        return self.kind is LayerKind.BATCH_NORM and not self.frozen
+        return (self.kind is LayerKind.BATCH_NORM and not self.frozen) or self.holds_statistics
+
+    @property
+    def holds_statistics(self) -> bool:
+        """Whether it is a TENSOR that is laid out like a BATCH_NORM (SPEC.md 3.12)."""
+        return self.kind is LayerKind.TENSOR and self.groups == 1
 
     @property
     def rate(self) -> np.float32:
@@ -145,7 +150,7 @@ class Layer:
     def output(self, size: Shape) -> Shape:
         """Return the shape of the output for an input of a fitting shape. BRANCH and MULTIPLY need `output_after`."""
         match self.kind:
-            case LayerKind.DENSE:
+            case LayerKind.DENSE | LayerKind.TENSOR:
                 return Shape(1, 1, self.outputs)
             case LayerKind.FLATTEN:
                 return Shape(1, 1, size.numbers)
@@ -255,6 +260,11 @@ class Model:
         plain = (layer.kind is LayerKind.DENSE and layer.bias and not layer.frozen for layer in self.layers)
         return all(plain) and not self.layers[-1].relu
 
+    @property
+    def is_foreign(self) -> bool:
+        """Whether the layers only hold the tensors of a model that PyTorch computes (SPEC.md 3.12)."""
+        return self.layers[0].kind is LayerKind.TENSOR
+
     @cached_property
     def layers_room(self) -> int:
         """Return the number of layers that the model's firmware has room for."""
@@ -288,6 +298,10 @@ class Model:
                     block = Block(number, layer.frozen, at, size.channels, (1, 1), 1, size.channels)
                 case LayerKind.BATCH_NORM:
                     block = Block(number, layer.frozen, at, size.channels, (1, len(STATISTIC_WORDS)), 1, size.channels)
+                case LayerKind.TENSOR if layer.holds_statistics:
+                    block = Block(number, False, at, layer.outputs, (1, len(STATISTIC_WORDS)), 1, layer.outputs)
+                case LayerKind.TENSOR if layer.kernel[0]:
+                    block = Block(number, False, at, layer.outputs, (layer.kernel[0], 1), layer.kernel[1], 1)
                 case _:
                     continue
             found.append(replace(block, bias=layer.bias))
