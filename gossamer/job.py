@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,6 +22,9 @@ from gossamer.spec.roles import Roles
 from gossamer.spec.secret_draws import node_secret
 from gossamer.spec.tasks import TaskDefinition
 from gossamer.util.interface import Interface
+
+if TYPE_CHECKING:
+    from gossamer.models.modules.learner import Learner
 
 
 def _undescribed() -> Interface:
@@ -60,7 +63,22 @@ class Job:
 
     @cached_property
     def untranslated(self) -> tuple[str, ...]:
-        """The names of the rule classes that run as ordinary Python, which only the simulator can do."""
+        """The names of the model and the rule classes that run as ordinary Python, which only the simulator can do."""
+        return (*["the model"] * (self.experiment.model.module is not None), *self.draft_rules)
+
+    @cached_property
+    def learner(self) -> Learner:
+        """The nodes' models in PyTorch. The simulation and later predictions share them. Raises GossamerError."""
+        from gossamer.models.modules.loading import require_torch
+
+        require_torch("the engine torch")
+        from gossamer.models.modules.learner import Learner
+
+        return Learner(self)
+
+    @cached_property
+    def draft_rules(self) -> tuple[str, ...]:
+        """The names of the rule classes among `untranslated`."""
         programs = self.experiment.policy.program, self.experiment.schedule.program
         return tuple(program.name for program in programs if program is not None and program.obstacles)
 

@@ -105,7 +105,12 @@ def job_of(experiment: Experiment, dealt: Dealt) -> Job:
     if privacy is not None:
         config = privacy.configure(config)
     test_x, test_y = dataset.samples(test)
-    given, starts = _given(experiment), node_weights(experiment)
+    if experiment.model.module is None:
+        given, starts = _given(experiment), node_weights(experiment)
+    else:
+        from gossamer.models.modules.architectures import first_weights
+
+        given, starts = first_weights(experiment)
     given, starts = converted(experiment, dataset, Model.from_words(config), given, starts)
     sizes = (len(dealt.common) + len(shard) if len(shard) else 0 for shard in dealt.shards)
     plans = round_plans_of(experiment, [size - validation_count(size, int(config["val_permille"])) for size in sizes])

@@ -303,7 +303,7 @@ class Recorder:
     def keep_round_weights(self, place: Place) -> None:
         """Keep the weights of the round that is appended next, if a port can be checked against them."""
         head = self.experiment.experiment
-        if "untranslated" not in self._info or head.pace != "lockstep":
+        if "untranslated" not in self._info or head.pace != "lockstep" or self.experiment.model.needs_torch:
             return
         file = RoundWeights.in_folder(self.folder, self.experiment)
         if file.is_small(head.rounds) and (weights := place.weights()) is not None:

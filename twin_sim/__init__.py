@@ -46,13 +46,15 @@ def open_place(
 ) -> Place:
     """Return the place to run a job in; what it keeps goes to `run_dir`/state.
 
-    `where` is `sim` (engine `numpy` or `native`) or `host`; `threads` defaults to the cores; `tell` hears of
+    `where` is `sim` (engine `numpy`, `native` or `torch`) or `host`; `threads` defaults to the cores; `tell` hears of
     faults. A caller that has the job's `workload` saves the place from working it out again.
     """
     from gossamer.twin_sim.batteries import with_batteries
 
+    engine = "torch" if where == "sim" and job.experiment.model.needs_torch else engine
     place = with_batteries(_open(job, where, engine, run_dir, threads, tell, workload), job, run_dir, workload)
-    if not (job.untranslated or (job.experiment.faults.has_attack and job.experiment.faults.attack_code)):
+    has_state = job.draft_rules or (engine == "torch" and job.learner.has_state)
+    if not (has_state or (job.experiment.faults.has_attack and job.experiment.faults.attack_code)):
         return place
     from gossamer.twin_sim.draft_place import DraftPlace
 
@@ -68,20 +70,20 @@ def _open(
 
         return HostPlace(job, run_dir, tell=tell)
     free = job.experiment.experiment.pace == "free"
-    if where == "sim" and engine == "native" and free:
+    if where == "sim" and engine in ("native", "torch") and free:
         from gossamer.twin_sim.events import EventPlace
 
-        return EventPlace(job, tell, workload=workload)
+        return EventPlace(job, tell, workload=workload, engine=engine, threads=threads)
     if where == "sim" and free:
         mend = "use --engine native, or --on host or emu"
         raise GossamerError("free-running nodes need the native engine", f"--engine {engine}", mend)
-    if where == "sim" and engine == "native":
+    if where == "sim" and engine in ("native", "torch"):
         from gossamer.twin_sim.native import NativePlace
 
-        return NativePlace(job, run_dir, threads)
+        return NativePlace(job, run_dir, threads, engine)
     if where == "sim" and engine == "numpy":
         from gossamer.twin_sim.lockstep import LockstepPlace
 
         return LockstepPlace(job, run_dir, threads)
-    mend = "sim has the engines numpy and native; host has one"
+    mend = "sim has the engines numpy, native and torch; host has one"
     raise GossamerError(f"no backend {where!r} with engine {engine!r}", None, mend)

@@ -16,6 +16,7 @@ from gossamer.rules import Rules, RulesFaultError
 from gossamer.rules.author import F32, State
 from gossamer.rules.declare import Fields
 from gossamer.rules.drafts.interface import check_falsifiable
+from gossamer.rules.drafts.lent_module import LentModule
 from gossamer.rules.drafts.program import Draft
 from gossamer.rules.drafts.runner import Runner
 from gossamer.rules.program import layers_of
@@ -174,6 +175,8 @@ class DraftCalls:
         self._liars_falsify = job.experiment.faults.lie != "none" and not draft.needs["tells_lies"]
         self._nodes: dict[int, tuple[Runner, _Core]] = {}
         self._held: list[Any] = []  # what the table points to
+        self._job, self.hooks = job, draft.hooks
+        self._facts: dict[int, Rules] = {}  # for the hooks, which run between the calls of the core and after the last
 
     def fill(self, row: Any) -> None:
         """Write the class into its gs_rules_class_t, as `rules/c/classes.py` does for a translated one."""
@@ -205,6 +208,15 @@ class DraftCalls:
         """Return what a node's instance keeps."""
         return self._nodes[node][0].fields() if node in self._nodes else {}
 
+    def call_hook(self, node: int, name: str, *arguments: Any) -> Any:
+        """Call `loss` or `predict` of a node's instance."""
+        return self._nodes[node][0].call_hook(self._facts[node], name, *arguments)
+
+    def _note_facts(self, core: _Core) -> None:
+        if self.hooks:
+            facts = self._facts.setdefault(core.view.id, object.__new__(Rules))
+            vars(facts).update({name: getattr(core, name) for name in FACTS}, _state=core._state)
+
     def _scored(self, name: str, view: Any) -> Any:
         """Return the address of a node's scored array, which its runner keeps alive until the next call."""
         if view.id not in self._nodes:
@@ -222,6 +234,8 @@ class DraftCalls:
             runner.new_round()
             core._state.next = 0
             if entry not in self._draft.declared.entries:  # So this node need not wait for its turn.
+                core.view = view
+                self._note_facts(core)
                 return None
         if runner is not None and core is not None and entry == "merge" and self._reads_ahead:
             core.view = view  # This thread decodes while the node before has its turn.
@@ -236,9 +250,13 @@ class DraftCalls:
             state.layers, state.sends_arrays = self._layers, self._draft.sends_arrays
             node = _Node(self._ffi, self._lib, state, view.lies and self._liars_falsify)
             self._nodes[view.id] = self._draft.runner(self._values), node
+            if self.hooks:
+                self._nodes[view.id][0].lend(LentModule(self._job.learner, view.id))
         runner, core = self._nodes[view.id]
         core.view = view
+        self._note_facts(core)
         result = runner.call(core, entry, *given)
+        self._note_facts(core)
         if runner.metrics:
             words = b"".join(value.tobytes() for value in runner.metrics.values())
             self._ffi.memmove(view.kept, words, len(words))

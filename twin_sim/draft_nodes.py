@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from queue import SimpleQueue
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,12 +21,22 @@ from gossamer.network.frames import Frames, FrameTable
 from gossamer.rules.declare import Fields
 from gossamer.twin_sim.native_nodes import NativeNodes
 
+if TYPE_CHECKING:
+    from gossamer.twin_sim.draft_calls import DraftCalls
+
 Request = tuple[Callable[[], Any], Future[Any]]
 
 
-def nodes_for(job: Job, key: bytes, threads: int | None) -> NativeNodes:
-    """Return the nodes of an experiment, whether its rules are translated or not."""
-    return (DraftNodes if job.untranslated else NativeNodes)(job, key, threads)
+def nodes_for(job: Job, key: bytes, threads: int | None, engine: str = "native") -> NativeNodes:
+    """Return the nodes of an experiment for the engine `native` or `torch`, whether its rules are translated or not."""
+    if engine == "torch":
+        from gossamer.models.modules.loading import require_torch
+
+        require_torch("the engine torch")
+        from gossamer.twin_sim.torch_nodes import TorchNodes
+
+        return TorchNodes(job, key, threads)
+    return (DraftNodes if job.draft_rules else NativeNodes)(job, key, threads)
 
 
 class DraftNodes(NativeNodes):
@@ -39,15 +49,21 @@ class DraftNodes(NativeNodes):
         self._drafts = {role: program for role, program in programs.items() if isinstance(program, Draft)}
         trains = any({"begin_round", "see_gradient"} & {*draft.declared.entries} for draft in self._drafts.values())
         self._error: BaseException | None = None
+        self._calls: dict[str, DraftCalls] = {}
         self._requests: dict[int, SimpleQueue[Request | None]] = {}  # by node, while other threads work
         super().__init__(job, key, 1 if trains else threads)
         self._translated = self._rules  # the table with the other class, if that is translated
 
     def open(self, slots: Iterable[tuple[bytes, bytes]]) -> None:
         """Start all nodes anew, each with a new instance of its drafts."""
+        self.close()
+        if self._drafts:
+            self._make_drafts()
+        super().open(slots)
+
+    def _make_drafts(self) -> None:
         from gossamer.twin_sim.draft_calls import DraftCalls, rules_interface
 
-        self.close()
         core = core_path(self._job.image)
         ffi, _ = rules_interface(core)
         self._table_of_rules = table = ffi.new("gs_rules_t *")
@@ -58,7 +74,6 @@ class DraftNodes(NativeNodes):
         for role, calls in self._calls.items():
             calls.fill(getattr(table, role))
         self._rules = self._ffi.cast("void *", table)
-        super().open(slots)
 
     def _fields(self, node: int, role: str) -> Fields:
         return self._calls[role].fields(node) if role in self._calls else super()._fields(node, role)

@@ -7,10 +7,11 @@ folder. Repeating restores all of it, and the recorded CRCs prove that.
 from __future__ import annotations
 
 import gc
+import importlib
 import io
-import random
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
+from importlib.util import find_spec
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, cast
@@ -25,6 +26,7 @@ from gossamer.record import is_run, read_run
 from gossamer.rules.drafts.program import Draft
 from gossamer.twin_sim.watching import NodeStates, watch
 from gossamer.util.code_copy import USER_CODE_LOCK, CodeCopy
+from gossamer.util.seeding import seeded
 from gossamer.util.text import counted
 
 if TYPE_CHECKING:
@@ -40,6 +42,8 @@ class DraftPlace:
         copies = [one.code for one in programs if isinstance(one, Draft) and not one.is_live]
         copies += [job.experiment.metrics.code()] if job.experiment.metrics.may_run else []
         copies += filter(None, [job.experiment.faults.attack_code])
+        live = [one.code for one in programs if isinstance(one, Draft) and one.is_live]
+        self._imports_torch = any(code.imports("torch") for code in (*copies, *live))
         self._code, self._imports = CodeCopy.joined(copies), ExitStack()
 
     @property
@@ -50,7 +54,6 @@ class DraftPlace:
     def __enter__(self) -> Self:
         with ExitStack() as stack:
             stack.enter_context(USER_CODE_LOCK)
-            self._callers_states = random.getstate(), np.random.get_state()
             self._place.__enter__()
             self._turn = stack.pop_all()
         return self
@@ -58,19 +61,17 @@ class DraftPlace:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        with self._turn:
-            random.setstate(self._callers_states[0])
-            np.random.set_state(self._callers_states[1])
+        with self._turn, self._imports:
             _flush_files()
-            self._imports.close()
             self._place.__exit__(kind, error, trace)
 
     def start(self, committed: int) -> int:
         """Repeat the recorded rounds. Raises RunError if one of them gives other weights."""
         self._imports.close()
         self._imports.enter_context(self._code.imported(anew=True))
-        random.seed(self._head.seed)
-        np.random.seed(divmod(self._head.seed, 2**32))
+        if self._imports_torch and find_spec("torch"):  # A method may import it later, when it would miss the seed.
+            importlib.import_module("torch")
+        self._imports.enter_context(seeded(self._head.seed, numpy_seed=divmod(self._head.seed, 2**32)))
         self._place.start(0)
         if not committed or self._head.pace == "free" or not is_run(self._folder):
             return 0

@@ -33,7 +33,7 @@ from gossamer.spec.wire import Header
 from gossamer.timing.timeline import Timeline
 from gossamer.timing.workload import Workload
 from gossamer.twin_sim.draft_nodes import nodes_for
-from gossamer.twin_sim.native_nodes import NativeNodes, node_parts
+from gossamer.twin_sim.native_nodes import NativeNodes
 from gossamer.twin_sim.watching import NodeStates
 
 _ROUND: Final = int(MessageType.ROUND)
@@ -120,11 +120,17 @@ class EventPlace:
     """Simulate free nodes with the firmware core (`gossamer.place.Place`); without a `pace`, at the time model's."""
 
     def __init__(
-        self, job: Job, tell: Tell = tell_nobody, pace: Pace | None = None, workload: Workload | None = None
+        self,
+        job: Job,
+        tell: Tell = tell_nobody,
+        pace: Pace | None = None,
+        workload: Workload | None = None,
+        engine: str = "native",
+        threads: int | None = 1,
     ) -> None:
         self._job = job
         key, timetable = secrets.token_bytes(KEY_BYTES), Timetable(job.experiment)
-        self._nodes = nodes_for(job, key, threads=1)
+        self._nodes = nodes_for(job, key, threads if engine == "torch" else 1, engine)
         speeds = pace or Timeline(job, workload)
         self._time = VirtualTime(self._nodes, speeds, timetable)
         self._time.chooses_steps = chooses_steps(job.experiment)
@@ -149,13 +155,8 @@ class EventPlace:
     @property
     def facts(self) -> dict[str, Any]:
         """Describe the engine, a node's memory, and what became of the frames."""
-        parts, medium = node_parts(self._job.image), dict(self._medium.facts)
-        return {
-            "engine": "events",
-            "virtual_s": self._time.now_s,
-            "node_bytes": sum(parts.values()),
-            "medium": medium,
-        }
+        own = {name: value for name, value in self._nodes.facts.items() if name != "node_parts"}
+        return own | {"engine": "events", "virtual_s": self._time.now_s, "medium": dict(self._medium.facts)}
 
     def __enter__(self) -> Self:
         return self

@@ -18,10 +18,11 @@ from numpy.typing import NDArray
 
 from gossamer.api.datasets import without_datasets
 from gossamer.api.frames import Frames
+from gossamer.api.given_model import has_modules, put_model
 from gossamer.api.given_outputs import name_outputs
 from gossamer.api.given_scaling import scaling_of_model
 from gossamer.api.graphs import topology_options
-from gossamer.api.models import Taken, is_model, take
+from gossamer.api.models import Taken
 from gossamer.api.watch import warn
 from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment import (
@@ -58,6 +59,7 @@ PATH_KEYS: Final = (
     ("data", "test_labels_file"),
     ("model", "weights"),
     ("model", "node_weights"),
+    ("model", "state"),
     ("churn", "trace"),
     ("topology", "path"),
     ("time", "measured"),
@@ -206,14 +208,14 @@ def as_files(experiment: Given, options: Options = None) -> Files:
 
     Raises: GossamerError.
     """
-    files = _as_files(experiment)
+    files = _as_files(experiment, options or {})
     for key, value in (options or {}).items():
         if callable(value):
             files.others |= _file_of(value, key)
     return files
 
 
-def _as_files(experiment: Given) -> Files:
+def _as_files(experiment: Given, options: Mapping[str, Any]) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
@@ -231,20 +233,19 @@ def _as_files(experiment: Given) -> Files:
         sections["topology"], nodes = topology_options(sections["topology"], files.warnings)
     if isinstance(sections.get("boards"), list | tuple):
         sections["boards"] = {"groups": sections["boards"]}
-    shape, frames = None, Frames()
+    samples, frames = None, Frames()
     if isinstance(given := sections.get("data"), Mapping):
-        model = sections.get("model")
-        is_torch = hasattr(model.get("layers") if isinstance(model, Mapping) else model, "named_modules")
+        is_torch = has_modules(sections.get("model"))
         with USER_CODE_LOCK:  # Transforms draw from the global generators.
             sections["data"] = without_datasets(given, is_torch, files.warnings, files.features)
     if isinstance(given := sections.get("data"), Mapping) and not _has_targets(sections.get("train")):
         sections["data"] = _with_blank_labels(given)
     if isinstance(given := sections.get("data"), Mapping) and "shards" in given:
         sections["data"] = {**given, "shards": (shards := _shards(given["shards"], frames))}
-        shape = shards[0][0].shape[1:]
+        samples = next((x for x, _ in shards if len(x)), shards[0][0])
     elif isinstance(given, Mapping) and given.get("x") is not None:
-        shape = _array(given["x"], "x").shape[1:]
-    taken = _model(sections, shape)
+        samples = _array(given["x"], "x")
+    taken = put_model(sections, samples, options, files.others)
     if taken is not None:
         files.others["weights.npy"] = _npy(taken.weights)
         files.others[_SCALING] = TrainedScaling().dumps()
@@ -265,6 +266,8 @@ def _as_files(experiment: Given) -> Files:
         if _is_by_node(data.get("test")):
             asked = files.sections.setdefault("metrics", {})
             asked["built_in"] = list(dict.fromkeys([*asked.get("built_in", ()), "local_test"]))
+        if "module" in files.sections.get("model", {}):
+            data.setdefault("scaling", "none")  # The module sees the samples that it was given.
         files.others |= _data(data, taken, frames)
         with np.load(io.BytesIO(files.others["data.npz"])) as arrays:
             files.may_have_words = arrays["y"].dtype.kind in "SU"
@@ -286,7 +289,7 @@ def _as_files(experiment: Given) -> Files:
         if callable(value):
             files.others |= _file_of(value, f"{name}.{key}")
             files.sections[name][key] = code_name(value)
-        elif names_rules(value):
+        elif names_rules(value) and str(value).rpartition(":")[0] not in files.others:
             files.sections[name][key] = str(Path(str(value)).resolve())
     files.sections = {name: plain_options(part) for name, part in files.sections.items()}
     return files
@@ -298,26 +301,6 @@ def _absolute(value: Any, own: Container[str], folder: Path = Path()) -> Any:
         return [_absolute(item, own, folder) for item in value]
     is_path = isinstance(value, str | Path) and value not in own and value != "none"  # That word removes a file.
     return str((folder / value).resolve()) if is_path else value
-
-
-def _model(sections: dict[str, Any], shape: Sequence[int] | None) -> Taken | None:
-    """Put the options of a Keras or PyTorch model in its place; return what was taken over."""
-    section = sections.get("model")
-    if isinstance(section, Sequence) and not isinstance(section, str):
-        sections["model"] = {"layers": list(section)}
-        return None
-    own: dict[str, Any] = dict(section) if isinstance(section, Mapping) else {"layers": section}
-    if not is_model(own.get("layers")):
-        return None
-    if "weights" in own:
-        fix = "remove it, and give the model a run's weights with run.load_into(model)"
-        raise ExperimentError([Problem("", "model.weights", "has no effect beside a Keras or PyTorch model", fix)])
-    task = train.get("task") if isinstance(train := sections.get("train"), Mapping) else None
-    taken = take(own["layers"], shape, own.get("input"), task or "classification", own.pop("batch_norm", None))
-    sections["model"] = {**own, "input": list(taken.input), "layers": taken.layers(), "weights": "weights.npy"}
-    if (learning := taken.trainable()) is not None and isinstance(sections.get("train"), Mapping):
-        sections["train"] = {"trainable": learning, **sections["train"]}
-    return taken
 
 
 def _has_targets(train: Any) -> bool:

@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 import copy
-import inspect
-import random
-import sys
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 
 from gossamer.api.given import ARRAY_KEYS, Given, Options, as_files, with_absolute_paths
-from gossamer.api.models import is_model
 from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment import Experiment, names_rules
 from gossamer.experiment.data import FILE_OPTIONS, PARTITION_OPTIONS
 from gossamer.experiment.experiment_file import with_overrides
 from gossamer.experiment.own_rules import CODE_KEYS
 from gossamer.record import GIVEN, is_run
-from gossamer.util.code_copy import USER_CODE_LOCK
+from gossamer.util.seeding import call_with_seed, is_seeded_function
 
 # A function at any other key is more likely a schedule over rounds, which must not pass for a constant.
 _SEEDED_TABLES: Final = ("model", "data", "topology")
@@ -39,7 +34,7 @@ def is_object(key: Any, value: Any) -> bool:
     if section == "data":
         return name in ARRAY_KEYS or (name in _PER_SAMPLE and not isinstance(value, str))
     is_weights = name in ("weights", "node_weights") and isinstance(value, np.ndarray)
-    return section == "model" and (is_weights or (name == "layers" and callable(value)))
+    return section == "model" and (is_weights or (name == "layers" and any(map(callable, _items(value)))))
 
 
 def is_seeded(experiment: Given) -> bool:
@@ -47,7 +42,13 @@ def is_seeded(experiment: Given) -> bool:
     if not isinstance(experiment, Mapping):
         return False
     inner = (table.get(key) for name, key in _SEEDED_OPTIONS if isinstance(table := experiment.get(name), Mapping))
-    return any(map(_is_function, (*map(experiment.get, _SEEDED_TABLES), *inner)))
+    values = (*map(experiment.get, _SEEDED_TABLES), *inner)
+    return any(is_seeded_function(item) for value in values for item in _items(value))
+
+
+def _items(value: Any) -> list[Any]:
+    """Return the items of a list, such as a model for each node, or else the value itself."""
+    return list(value) if isinstance(value, list | tuple) else [value]
 
 
 def without_objects(experiment: Given, options: Options) -> tuple[Given, Options]:
@@ -74,13 +75,13 @@ def with_objects(experiment: Given, objects: Mapping[str, Any]) -> dict[str, Any
 
 def _changed(section: str, table: Any, own: Mapping[str, Any]) -> Any:
     """Return a table with some options replaced, and without those that only described what they replace."""
-    if _is_function(table):
-        return lambda seed: _changed(section, _called(table, seed), own)
+    if is_seeded_function(table):
+        return lambda seed: _changed(section, call_with_seed(table, seed), own)
     if not isinstance(table, Mapping):
         return {"layers": table, **own} if section == "model" else table
     shards: Any = own.get("shards")
-    if _is_function(shards):
-        return lambda seed: _changed(section, table, {**own, "shards": _called(shards, seed)})
+    if is_seeded_function(shards):
+        return lambda seed: _changed(section, table, {**own, "shards": call_with_seed(shards, seed)})
     left: set[str] = set()
     if own.keys() & {"x", "shards"}:
         left = {"shards", *(_OF_FILES if table.keys() & {"set", "file"} else ())}
@@ -121,11 +122,15 @@ def for_seed(tables: Mapping[str, Any], seed: Any) -> dict[str, Any]:
         raise ExperimentError([Problem("", "experiment.seed", f"is {seed!r}", "give a whole number from 0 on")])
     found = dict(tables)
     for name in _SEEDED_TABLES:
-        while _is_function(found.get(name)):
-            found[name] = _called(found[name], int(seed))
+        while is_seeded_function(found.get(name)):
+            found[name] = call_with_seed(found[name], int(seed))
     for name, key in _SEEDED_OPTIONS:
-        if isinstance(table := found.get(name), Mapping) and _is_function(table.get(key)):
-            found[name] = {**table, key: _called(table[key], int(seed))}
+        if isinstance(table := found.get(name), Mapping) and is_seeded_function(table.get(key)):
+            found[name] = {**table, key: call_with_seed(table[key], int(seed))}
+    model = found.get("model")
+    if any(map(is_seeded_function, listed := _items(model.get("layers") if isinstance(model, Mapping) else model))):
+        listed = [call_with_seed(item, int(seed)) if is_seeded_function(item) else item for item in listed]
+        found["model"] = {**model, "layers": listed} if isinstance(model, Mapping) else listed
     if isinstance(data := found.get("data"), Mapping) and "x" in data and _lacks_dataset(data.get("shards")):
         found["data"] = _partitioned(dict(data))
     return found
@@ -144,41 +149,3 @@ def _partitioned(data: dict[str, Any]) -> dict[str, Any]:
     data["shards"] = copy.deepcopy(data["shards"])  # A partitioner takes a data set only once.
     data["shards"].dataset = data.pop("x")
     return data
-
-
-def _is_function(value: Any) -> bool:
-    return callable(value) and (isinstance(value, type) or not is_model(value))
-
-
-def _called(function: Callable[..., Any], seed: int) -> Any:
-    """Call a function with the seed, if it takes one. A class takes it only as a parameter of that name."""
-    parameters = inspect.signature(function).parameters
-    needs_one = any(one.default is one.empty and one.kind <= one.POSITIONAL_OR_KEYWORD for one in parameters.values())
-    named = {"seed": seed} if "seed" in parameters else {}
-    arguments = [seed] if needs_one and not named and not isinstance(function, type) else []
-    try:
-        inspect.signature(function).bind(*arguments, **named)
-    except TypeError as error:
-        what = f"cannot be called with only the seed: {error}"
-        fix = "give its arguments in a lambda, as in lambda seed: Net(hidden=64)"
-        raise ExperimentError([Problem("", getattr(function, "__name__", "function"), what, fix)]) from None
-    had_torch = "torch" in sys.modules
-    with _seeded(seed):
-        result = function(*arguments, **named)
-        result = list(result) if isinstance(result, Iterator) else result
-    # If the function itself has imported PyTorch, that was not seeded.
-    return result if had_torch or "torch" not in sys.modules else _called(function, seed)
-
-
-@contextmanager
-def _seeded(seed: int) -> Iterator[None]:
-    """Seed the global generators of Python, which Keras draws from, of numpy and of PyTorch, and restore them."""
-    with USER_CODE_LOCK, ExitStack() as stack:
-        stack.callback(random.setstate, random.getstate())
-        random.seed(seed)
-        stack.callback(np.random.set_state, np.random.get_state())  # noqa: NPY002
-        np.random.seed(seed % 2**32)  # noqa: NPY002
-        if (torch := sys.modules.get("torch")) is not None:
-            stack.enter_context(torch.random.fork_rng(devices=[]))
-            torch.default_generator.manual_seed(seed)
-        yield

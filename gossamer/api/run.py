@@ -31,7 +31,7 @@ def run(
     on: Literal["sim", "host", "emu", "hil"] = "sim",
     *,
     set: Mapping[str, Any] | None = None,
-    engine: Literal["auto", "numpy", "native"] = "auto",
+    engine: Literal["auto", "numpy", "native", "torch"] = "auto",
     out: str | Path | None = None,
     resume: bool = False,
     threads: int | None = None,

@@ -64,6 +64,7 @@ class Engine(StrEnum):
     AUTO = "auto"
     NUMPY = "numpy"
     NATIVE = "native"
+    TORCH = "torch"
 
 
 class Workers(StrEnum):

@@ -85,7 +85,11 @@ def check(sections: Mapping[str, Section]) -> Iterator[Finding]:
 def _model(model: ModelSection) -> Iterator[Finding]:
     for key in sorted(set(model.unused()) & model.model_fields_set):
         if key == "init":
-            yield ("model", key), "has no effect when model.weights is set", "remove one of the two"
+            yield (
+                ("model", key),
+                f"has no effect when model.{'module' if model.module else 'weights'} is set",
+                "remove one of the two",
+            )
         elif model.architecture is None:
             yield ("model", key), "applies only to model.architecture", "remove it"
         else:
@@ -124,7 +128,7 @@ def _dropout(network: Model, train: TrainSection) -> Iterator[Finding]:
 
 def _batch_norm(network: Model, train: TrainSection) -> Iterator[Finding]:
     for number, (layer, size) in enumerate(zip(network.layers, network.shapes, strict=False)):
-        if layer.tracks and train.batch * size.height * size.width == 1:
+        if layer.tracks and not network.is_foreign and train.batch * size.height * size.width == 1:
             what = f"is 1, so the batch normalization in model.layers[{number}] has one number per channel"
             yield ("train", "batch"), what, "raise it, or use group_norm"
             return

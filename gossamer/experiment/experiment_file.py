@@ -26,6 +26,7 @@ from gossamer.experiment.limits import check_links
 from gossamer.experiment.lost_nodes import forget_written_default
 from gossamer.experiment.measured_radio import measured_frame_loss
 from gossamer.experiment.measurements import other_clock
+from gossamer.experiment.module_section import complete_module, unfit_for_torch, with_rule_hooks
 from gossamer.experiment.own_rules import CODE_KEYS, OwnRules
 from gossamer.experiment.public_rows import check_arrays_exist
 from gossamer.experiment.radio_choice import settle_radio
@@ -157,7 +158,7 @@ class _Loader(OtherLoader):
             too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):
                 self._note(*finding)
-            for finding in unfit_for_attack(experiment):
+            for finding in (*unfit_for_attack(experiment), *unfit_for_torch(experiment)):
                 self._note(*finding)
             for finding in (*unfit_for_burst(experiment), *ignored_limits(experiment), *check_statistics(experiment)):
                 self._note(*finding)
@@ -189,11 +190,14 @@ class _Loader(OtherLoader):
         if not self._run_files:
             return sections, ()
         sections = self._read_rules(sections)
-        if fleet_file is None or self._problems:
+        if self._problems:
+            return sections, ()
+        sections = with_rule_hooks(sections)
+        if fleet_file is None:
             return sections, ()
         warnings = fleet_source().add_plan(tables, sections, fleet_file, stated)
         with_rules = {name: section for name, section in sections.items() if isinstance(section, OwnRules)}
-        return self._validate(tables) | with_rules, warnings
+        return with_rule_hooks(self._validate(tables) | with_rules), warnings
 
     def _add_fleet_defaults(self, tables: Tables, overrides: Sequence[str]) -> Path | None:
         """Fill in what the fleet of `data.file` says. This precedes the overrides, which may change those options.
@@ -218,6 +222,12 @@ class _Loader(OtherLoader):
                 for finding in wrong:
                     self._note(*finding)
             sections = sections | {"faults": faults}
+        may_run = self._may_run("model") and not self._problems
+        sections, wrong = complete_module(sections, self._path.parent, may_run)
+        if getattr(sections.get("model"), "layout", None) is not None:  # Most checks need the layers.
+            wrong += check(sections)
+        for finding in wrong:
+            self._note(*finding)
         data = sections.get("data")
         if isinstance(data, DataSection) and data.kind == "fleet" and data.sha256 is None and not self._problems:
             sha256 = fleet_source().digest(Path(data.files[0]), bool(data.fleet_weights))

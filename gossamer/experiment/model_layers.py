@@ -37,7 +37,13 @@ class MisfitError(Exception):
 
 def incomplete(model: ModelSection) -> Iterator[Finding]:
     """Yield why the section does not describe one list of layers."""
-    if model.architecture is None:
+    if model.module is not None:
+        for key in ("layers", "architecture", "weights", "node_weights", "node_init"):
+            if getattr(model, key) is not None:
+                yield ("model", key), "does not apply to model.module, which brings its layers and weights", "remove it"
+    elif own := [key for key in ("state", "dtype", "hash", "layout") if getattr(model, key) is not None]:
+        yield ("model", own[0]), "applies only to model.module", "remove it"
+    elif model.architecture is None:
         if model.layers is None:
             yield ("model", "layers"), "is missing", "add it to [model]"
     elif model.layers is not None:
@@ -52,6 +58,9 @@ def network(model: ModelSection, train: TrainSection) -> Model:
     """Return the model with its frozen layers marked; raises MisfitError."""
     if missing := list(incomplete(model)):
         raise MisfitError(*missing)
+    task = Task[(train.task or "classification").upper()]
+    if model.module is not None:
+        return _of_module(model, train, task)
     given = model.all_layers
     tables = not isinstance(given[0], int)
     if tables and model.input is None:
@@ -64,7 +73,6 @@ def network(model: ModelSection, train: TrainSection) -> Model:
     else:
         sections = [layer for layer in given if not isinstance(layer, int)]
         built = Model(Shape(*model.input), tuple(_layers(sections, Shape(*model.input))))
-    task = Task[(train.task or "classification").upper()]
     if model.architecture == "fomo" and task is not Task.DETECTION:
         raise MisfitError((("model", "architecture"), "'fomo' is a detector", 'set train.task = "detection"'))
     found = [_placed(fault, model) for fault in faults(built.input, built.layers, task)]
@@ -76,6 +84,22 @@ def network(model: ModelSection, train: TrainSection) -> Model:
     frozen = _frozen(built, model, train)
     layers = (replace(layer, frozen=number in frozen) for number, layer in enumerate(built.layers))
     return Model(built.input, tuple(layers), task, _task_options(task, train.task_options or {}))
+
+
+def _of_module(model: ModelSection, train: TrainSection, task: Task) -> Model:
+    """Return the layers that hold a module's tensors. Raises MisfitError, without findings if it could not be run."""
+    if model.layout is None:
+        raise MisfitError
+    if train.trainable != "all":
+        raise MisfitError((("train", "trainable"), "does not apply to model.module", "use requires_grad_(False) there"))
+    if task_of(task).has_grid:
+        raise MisfitError((("train", "task"), f"'{train.task}' needs a model that nodes can compute", None))
+    size, layers = model.layout.input, model.layout.layers()
+    if found := [
+        (("model", "module"), f"its {fault.word} {fault.what}", fault.mend) for fault in faults(size, layers, task)
+    ]:
+        raise MisfitError(*found)
+    return Model(size, layers, task, _task_options(task, train.task_options or {}))
 
 
 def _task_options(task: Task, given: Mapping[str, Any]) -> tuple[float, ...]:

@@ -14,7 +14,10 @@ from gossamer.experiment.own_rules import CODE_KEYS, names_rules, split
 from gossamer.experiment.trained_scaling import scaling_files
 
 # By section. Graphs and traces of absences are not among them, since loading an experiment puts their contents into it.
-PATHS: Final = {"data": ("file", "test_file", "labels_file", "test_labels_file"), "model": ("weights", "node_weights")}
+PATHS: Final = {
+    "data": ("file", "test_file", "labels_file", "test_labels_file"),
+    "model": ("weights", "node_weights", "state"),
+}
 
 
 def named_files(experiment: Experiment) -> list[str]:

@@ -102,7 +102,7 @@ class Setup(Section):
     @property
     def init(self) -> Init:
         """How the parameters are initialized."""
-        return Init.GIVEN if self.model.weights is not None else Init[self.model.init.upper()]
+        return Init.GIVEN if self.model.weights or self.model.module else Init[self.model.init.upper()]
 
     @property
     def spec_version(self) -> int:

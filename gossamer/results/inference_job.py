@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
 import numpy as np
 
 from gossamer.errors import RunError
@@ -45,3 +48,24 @@ def inference_job(run: Recorded, weights: F32 | None = None) -> Job:
         f"now, because in the version that began it, {named(misreadings)}"
     )
     raise RunError(what, str(run.folder), "run its experiment again")
+
+
+def repeated_job(run: Recorded) -> Job:
+    """Simulate a run again, and return its job, whose modules and rules then have their last state.
+
+    That state can be any Python object, so a folder does not store it. Raises GossamerError.
+    """
+    from gossamer import preparing, twin_sim
+
+    job, stored = preparing.prepare(run.experiment), run.weights()
+    threads = run.info.get("facts", {}).get("threads")
+    with TemporaryDirectory(prefix="gossamer-") as folder:
+        with twin_sim.open_place(job, "sim", "torch", Path(folder), threads) as place:
+            place.start(0)
+            for number in range(run.rounds):
+                place.round(number)
+            weights = place.weights()
+    if weights is None or stored is None or not np.array_equal(weights, stored):
+        what = "must be repeated to restore the state of its Python, but gives other weights now"
+        raise RunError(what, str(run.folder), "use the machine that ran it, or use load_into")
+    return job

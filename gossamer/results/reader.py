@@ -6,7 +6,7 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
+    from gossamer.job import Job
     from gossamer.models.predicting import Predictor
 
 _TAIL_BYTES: Final = 4096  # of what was read, by which a reader knows that it is still there
@@ -88,7 +89,8 @@ class Run(Recorded):
         Raises: GossamerError.
         """
         weights = self._chosen_weights(node)
-        return self._predictor.predict(x, weights, outputs, self.folder / GIVEN)
+        nodes = range(self.nodes) if node is None else None if node == "mean" else node
+        return self._predictor.predict(x, weights, outputs, self.folder / GIVEN, nodes)
 
     def load_into[Model](
         self, model: Model, node: int | Literal["mean"] | None = None, *, scaled: bool = False
@@ -103,14 +105,16 @@ class Run(Recorded):
 
         Raises: GossamerError, and leaves the model unchanged then.
         """
-        weights = self._chosen_weights(int(self.honest.argmax()) if node is None else node)
-        self._predictor.load_into(model, weights, scaled)
+        node = int(self.honest.argmax()) if node is None else node
+        self._predictor.load_into(model, self._chosen_weights(node), scaled, None if node == "mean" else node)
         return model
 
     def _chosen_weights(self, node: int | Literal["mean"] | None) -> NDArray[np.float32]:
         weights = None if self.of_fleet else self.weights()
         if weights is None:
             raise RunError("keeps no weights to predict with", str(self.folder), way_to_weights(self))
+        if node == "mean" and (layout := self.experiment.model.layout) is not None and layout.is_mixed:
+            raise RunError("has different architectures, which have no mean", str(self.folder), "give a node's number")
         if node == "mean":
             weights = mean_weights(self, weights)
         elif isinstance(node, int | np.integer):
@@ -122,9 +126,15 @@ class Run(Recorded):
     @cached_property
     def _predictor(self) -> Predictor:
         from gossamer.models.predicting import Predictor
-        from gossamer.results.inference_job import inference_job
+        from gossamer.results.inference_job import inference_job, repeated_job
 
-        return Predictor(inference_job(self))
+        return Predictor(inference_job(self), partial(repeated_job, self))
+
+    def _predict_with(self, job: Job) -> None:
+        """Predict with the job that has just been simulated, whose modules and rules still have their state."""
+        from gossamer.models.predicting import Predictor
+
+        vars(self)["_predictor"] = Predictor(job)
 
     def _repr_html_(self) -> str:
         """Show the run's page in a notebook."""

@@ -67,7 +67,7 @@ class RunRequest:
     experiment: Path
     overrides: tuple[str, ...]
     on: str  # sim, host, emu, hil
-    engine: str  # auto, numpy, native
+    engine: str  # auto, numpy, native, torch
     out: Path | None
     resume: bool
     threads: int | None
@@ -141,7 +141,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     _note_rules(experiment, engine, watcher)
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
-    if engine == "native" and not is_done and request.on in ("sim", "host"):
+    if engine != "numpy" and not is_done and request.on in ("sim", "host"):
         build_core(request.on, watcher, job.image)  # before the run's time begins
     if resumed is None and (note := lockstep_note(experiment)):
         watcher.say(note)
@@ -225,6 +225,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     if tracker is not None:
         run = replace(run, mlflow_run_id=tracker.run(run))
         watcher.conclude(f"tracked: {run.mlflow_run_id} at {tracker.uri}")
+    if experiment.model.needs_torch and job.learner.has_run:
+        run._predict_with(job)
     return Ending(folder, finished=True, may_lose=experiment.may_lose_nodes(request.on), run=run)
 
 
@@ -330,9 +332,9 @@ def choose_engine(request: RunRequest, resumed: Path | None, experiment: Experim
     """
     if request.on != "sim":
         check_place(request.on, experiment)
-        if request.engine == "numpy":
+        if request.engine in ("numpy", "torch"):
             raise GossamerError(
-                "cannot use the numpy engine", f"--on {request.on}", "choose --engine native, or --on sim"
+                f"cannot use the {request.engine} engine", f"--on {request.on}", "choose --engine native, or --on sim"
             )
         if request.on == "hil":
             assert request.bench is not None
@@ -347,6 +349,15 @@ def choose_engine(request: RunRequest, resumed: Path | None, experiment: Experim
     engine = request.engine
     if engine == "auto" and resumed is not None:
         engine = recorded_engine(resumed)
+    if experiment.model.needs_torch and engine not in ("auto", "torch"):
+        what = "cannot compute a PyTorch module, or the loss of a rule class"
+        raise GossamerError(what, f"--engine {engine}", "remove the option")
+    if engine == "torch" or experiment.model.needs_torch:
+        from gossamer.models.modules.loading import require_torch
+
+        require_torch("the engine torch")
+        native.find_compiler()
+        return "torch"
     if engine == "native" or free:  # free nodes have no other
         native.find_compiler()
         return "native"

@@ -63,6 +63,8 @@ class Workload:
 
         This rehearses the rules, so a run does it once and passes the result on.
         """
+        if job.experiment.model.needs_torch:
+            return None
         try:
             return cls.rehearsed(job)
         except RulesFaultError:

@@ -96,6 +96,11 @@ class CodeCopy:
         """The SHA-256 of the modules and of the opened files, by path."""
         return {one.path: hashlib.sha256(one.content).hexdigest() for one in self.modules} | dict(self.opened)
 
+    def imports(self, package: str) -> bool:
+        """Tell whether the file or one of its modules imports a package, be it inside a function."""
+        contents = self.content, *(module.content for module in self.modules)
+        return any(name.partition(".")[0] == package for content in contents for name in _imports(content, ""))
+
     def check_unchanged(self, reader: str) -> None:
         """Raise RunError if an opened file has other contents now."""
         for path, sha256 in self.opened:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import inspect
 import sys
+import sysconfig
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from gossamer.errors import RunError
+from gossamer.errors import GossamerError, RunError
 from gossamer.util.code_copy import USER_CODE_LOCK, CodeCopy
 from gossamer.util.former_modules import migrated
 
@@ -54,6 +56,26 @@ def line_in(file: str, error: BaseException) -> str | None:
     """Return the last place in a file that an error passed through."""
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if Path(frame.filename) == Path(file)]
     return f"{file}:{frames[-1].lineno}" if frames else None
+
+
+def authors_traceback(error: BaseException) -> str:
+    """Return an error's traceback without the frames of this package and of installed libraries."""
+    root = Path(__file__).parents[1]
+    hidden = (f"{root}/", *(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib")))
+    described = traceback.TracebackException.from_exception(error)
+    described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(hidden)]
+    return "".join(described.format(chain=False)).rstrip()
+
+
+@contextmanager
+def reporting_errors(where: str) -> Iterator[None]:
+    """Turn what a user's code raises in the block into a RunError that shows the author's part of the traceback."""
+    try:
+        yield
+    except GossamerError, MemoryError:
+        raise
+    except Exception as error:
+        raise RunError(f"failed\n{authors_traceback(error)}", where) from error
 
 
 def in_words(error: BaseException) -> str:

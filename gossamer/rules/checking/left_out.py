@@ -8,6 +8,7 @@ from types import FunctionType
 from typing import Any, Final
 
 from gossamer.rules.author import Rules
+from gossamer.rules.drafts.usage import HOOKS, hooks_of
 from gossamer.rules.errors import RulesProblem
 from gossamer.rules.reading.classes import ReadClass
 from gossamer.rules.reading.texts import TEXT, problem_at
@@ -20,6 +21,10 @@ def left_out(read: ReadClass) -> Iterator[RulesProblem]:
     """Yield the methods that are not a plain `def` in a subclass of Rules, and those that Python itself calls."""
     called = {*ENTRIES, *VERBS, *(author.function.name for author in read.authors.values())}
     written = set(_definitions(read))
+    if any(hasattr(read.cls, name) for name in HOOKS):
+        for name in sorted(hooks_of(read.cls) & HOOKS.keys()):
+            fix = "nodes can change their loss through `targets` and `logit_gradient` in see_gradient"
+            yield problem_at(read.texts, name, f"`{name}` needs the model as a PyTorch module", fix)
     for owner in read.cls.__mro__:
         for name, member in vars(owner).items() if owner is not Rules and TEXT not in vars(owner) else ():
             member = member.__func__ if isinstance(member, staticmethod | classmethod) else member

@@ -38,9 +38,9 @@ def draft_as_file(cls: type[Rules]) -> str:
 
     Raises: RulesError if one of them cannot be written.
     """
-    writer = _Writer(cls)
+    writer = SourceWriter(cls)
     writer.define(cls, {})
-    note_written(cls, text := _joined(list(writer.imports), writer.parts))
+    note_written(cls, text := writer.text())
     return text
 
 
@@ -49,7 +49,7 @@ def function_as_file(function: Callable[..., Any], name: str) -> str:
     inner, given = (
         (function.func, (function.args, function.keywords)) if isinstance(function, partial) else (function, None)
     )
-    writer = _Writer(inner if isinstance(inner, FunctionType) else type(getattr(inner, "__self__", inner)))
+    writer = SourceWriter(inner if isinstance(inner, FunctionType) else type(getattr(inner, "__self__", inner)))
     if isinstance(inner, MethodType):
         expression = f"{writer.expression(inner.__self__)}.{inner.__name__}"
     else:
@@ -59,11 +59,13 @@ def function_as_file(function: Callable[..., Any], name: str) -> str:
         expression = f"functools.partial({expression}, *{writer.expression(given[0])}, **{writer.expression(given[1])})"
     if expression != name:
         writer.parts.append(f"{name} = {expression}")
-    note_written(function, text := _joined(list(writer.imports), writer.parts))
+    note_written(function, text := writer.text())
     return text
 
 
-class _Writer:
+class SourceWriter:
+    """Collects the imports and definitions that some values need. Those from the module of `cls` are written out."""
+
     def __init__(self, cls: type | FunctionType) -> None:
         self._cls = cls
         self.imports: dict[str, None] = {}  # a set of lines, in their order
@@ -98,6 +100,10 @@ class _Writer:
             if is_routine and inspect.unwrap(method) not in functions:
                 kind = "" if member is method else type(member).__name__
                 self.parts.append(f"{value.__name__}.{name} = {kind}({self._expression('', method, scope)})")
+
+    def text(self) -> str:
+        """Return the file."""
+        return _joined(list(self.imports), self.parts)
 
     def expression(self, value: Any) -> str:
         """Return the text of a value, and add what that needs."""

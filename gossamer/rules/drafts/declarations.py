@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from gossamer.rules.author import Rules
 from gossamer.rules.declare import Declared
-from gossamer.rules.drafts.usage import OF_DRAFTS, Usage
+from gossamer.rules.drafts.usage import OF_DRAFTS, Usage, takes
 from gossamer.rules.errors import RulesProblem
 from gossamer.rules.reading.scored import scored_mistake
 from gossamer.rules.reading.texts import ClassText, problem_at
@@ -93,16 +93,16 @@ class Declarations:
 
     def _of_entries(self) -> Iterator[RulesProblem]:
         allowed = _OF_SCHEDULES if self.role == "schedule" else tuple(ENTRIES)
-        if not self.entries:
+        if not (self.entries or self.usage.hooks):
             yield self._wrong(None, "has no method that a node calls", f"write one of {', '.join(allowed)}")
         if "see_gradient" in self.entries and "gradient" in self.usage.hidden:
             yield self._wrong("gradient", "hides the node's `gradient` from see_gradient", "choose another name")
         for name in self.entries:
             if name not in allowed:
                 yield self._wrong(name, f"a schedule has no `{name}`", "name the class in [policy]")
-            elif hasattr(self.cls, name) and not _takes(self.cls, name, count := len(ENTRIES[name].arguments)):
+            elif hasattr(self.cls, name) and not takes(self.cls, name, count := len(ENTRIES[name].arguments)):
                 yield self._wrong(name, "does not take the arguments that the node passes", f"take self and {count}")
-        if not _takes(self.cls, "__init__", 0):
+        if not takes(self.cls, "__init__", 0):
             mend = "give them defaults, or declare options such as beta = option(f32, 0.9)"
             yield self._wrong("__init__", "needs arguments, but a node passes none", mend)
 
@@ -140,13 +140,3 @@ def _is_size(side: int | str, known: set[str]) -> bool:
         return False
     is_whole = all(isinstance(n.value, int) for n in parts if isinstance(n, ast.Constant))
     return is_whole and all(isinstance(n, _SIZE_PARTS) for n in parts) and names_in(side) <= known
-
-
-def _takes(cls: type, name: str, count: int) -> bool:
-    """Tell whether a method can be called with so many arguments."""
-    is_bound = isinstance(inspect.getattr_static(cls, name), staticmethod | classmethod)
-    try:
-        inspect.signature(getattr(cls, name)).bind(*[None] * (count + (not is_bound)))
-    except TypeError:
-        return False
-    return True

@@ -8,19 +8,23 @@ list or a dict, where training does not change it and where it outlives the engi
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.errors import GossamerError
 from gossamer.rules.author import F32, Rules
+from gossamer.rules.drafts.usage import HOOKS
 from gossamer.rules.errors import NOTHING_TO_FALSIFY, RulesFaultError
 from gossamer.rules.reading.messages import FIELD_FIRST, HOW_TO_READ
 from gossamer.rules.table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
 from gossamer.spec.array_message import DTYPES, element_of, is_falsifiable
+
+if TYPE_CHECKING:
+    from gossamer.rules.drafts.lent_module import LentModule
 
 _TYPES: Final[dict[str, Callable[[Any], Any]]] = {"f32": np.float32, "bool": bool}  # Any other is an `int`.
 _RESTRICTED: Final = frozenset().union(*(entry.may for entry in ENTRIES.values()))
@@ -46,6 +50,7 @@ class Access:
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
         self.decoded: dict[int, Any] = {}  # whole messages that the engine has read ahead for this call
+        self.module: LentModule | None = None  # if the class uses the model as a module
         self._role, self._uses = role, uses
 
     @property
@@ -58,7 +63,7 @@ class Access:
 
     def may(self, name: str) -> bool:
         """Tell whether the present method may use something."""
-        if name == "set w" and self._role == "schedule":
+        if (name == "set w" and self._role == "schedule") or (self.entry in HOOKS and name in _RESTRICTED):
             return False
         return name not in _RESTRICTED or name in ENTRIES.get(self.entry, ENTRIES["begin_round"]).may
 
@@ -76,6 +81,7 @@ class Access:
 
     def array(self, name: str) -> NDArray[Any]:
         """Return the draft's array of this name."""
+        self._update_from_module()
         if name not in self.arrays:
             self.require(name)
             if name == "start" and self.has_ranked:
@@ -86,8 +92,13 @@ class Access:
             self.arrays[name] = np.array(getattr(self.core, name), np.int64 if name == "order" else np.float32)
         return self.arrays[name]
 
+    def _update_from_module(self) -> None:
+        if self.module is not None:
+            self.module.update(self)
+
     def assign(self, name: str, value: ArrayLike) -> None:
         """Let a name stand for a copy of some values."""
+        self._update_from_module()
         self.require("set w" if name == "w" else name)
         array, shape = np.asarray(value), getattr(self.core, name).shape
         if array.dtype.kind not in "biuf":
@@ -99,6 +110,7 @@ class Access:
 
     def write_back(self, *names: str) -> None:
         """Give the core what the draft has left in these arrays, or in all."""
+        self._update_from_module()
         for name in self.arrays.keys() & names if names else self.arrays:
             array, held = self.arrays[name], getattr(self.core, name)
             if name in WRITABLE and (name != "w" or self.may("set w")):
@@ -424,9 +436,11 @@ def _taken(name: str) -> InterfaceError:
     return InterfaceError(f"`{name}` is a built-in name of the node, and cannot be set", None, "choose another name")
 
 
-def with_interface(cls: type[Rules], hidden: Collection[str], arrays: Collection[str]) -> type[Rules]:
+def with_interface(
+    cls: type[Rules], hidden: Collection[str], arrays: Collection[str], lent: Mapping[str, property]
+) -> type[Rules]:
     """Return a subclass of a draft that reaches a node, except by the `hidden` names. It has declared `arrays`."""
-    members = {name: _fact(name) for name in FACTS} | {name: _array(name) for name in ARRAYS}
+    members = {name: _fact(name) for name in FACTS} | {name: _array(name) for name in ARRAYS} | dict(lent)
     shown = {name: member for name, member in members.items() if name not in hidden}
     own = {name: _DeclaredArray() for name in arrays} | {"__module__": cls.__module__}
     return type(cls.__name__, (cls, type("Node", (Interface,), shown)), own)

@@ -18,6 +18,7 @@ from gossamer.rules.checking.left_out import left_out
 from gossamer.rules.declare import TYPE_NAMES, Declared, Fields
 from gossamer.rules.drafts.declarations import Declarations
 from gossamer.rules.drafts.interface import with_interface
+from gossamer.rules.drafts.lent_module import MEMBERS
 from gossamer.rules.drafts.live import live_object
 from gossamer.rules.drafts.runner import Runner, metric_type
 from gossamer.rules.drafts.siblings import sibling_names, sibling_texts
@@ -73,7 +74,7 @@ class Draft(Program):
         self._gaps: set[bool] = set()
         self.opened_later: set[str] = set()  # by its methods; the results of `anew` add to the same set
         self.entries = frozenset({*declared.entries, "begin_round"})  # The first round calls `__init__`.
-        self.uses = frozenset(usage.places)
+        self.uses, self.hooks = frozenset(usage.places), frozenset(usage.hooks)
         self.needs = needs_of(self.uses, self.entries, "send_all" in self.uses and "send" not in self.uses)
         self.indexed, self.asks, self.ranks = (verb in self.uses for verb in ("pack_units", "ask", "rank"))
         self.sets_steps_at = declared.line_of("begin_round") if "set local_steps" in self.uses else None
@@ -144,7 +145,9 @@ class Draft(Program):
 
     def _with_interface(self, cls: type[Rules]) -> type[Rules]:
         arrays = [name for name, one in self.declared.fields.items() if one.home != "option" and one.size is not None]
-        return with_interface(cls, self.declared.usage.hidden, arrays)
+        return with_interface(
+            cls, self.declared.usage.hidden, arrays, {name: MEMBERS[name] for name in self.declared.usage.lent}
+        )
 
     def runner(self, values: Mapping[str, Any]) -> Runner:
         """Return one node's instance of the class."""

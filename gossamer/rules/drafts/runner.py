@@ -15,10 +15,12 @@ from gossamer.rules.author import F32, Rules
 from gossamer.rules.declare import Declared, Fields
 from gossamer.rules.drafts.declarations import Declarations, length_of, names_in, sides_of
 from gossamer.rules.drafts.interface import Access, InterfaceError, instance_of
+from gossamer.rules.drafts.lent_module import LentModule
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.reading.imported import noting_files
 from gossamer.rules.table import ENTRIES
 from gossamer.spec.constants import CORE_ERRORS
+from gossamer.util.user_code import authors_traceback
 
 _OURS: Final = str(Path(__file__).parent)
 _NUMBERS: Final = np.ndarray | np.generic | int | float
@@ -70,6 +72,26 @@ class Runner:
             raise CoreError(CORE_ERRORS["RULES_FAULT"][0], self._where, None, said) from error
         finally:
             access.calling, access.arrays, access.decoded = None, {}, {}
+            if access.module is not None:
+                access.module.end_call()
+
+    def lend(self, module: LentModule) -> None:
+        """Give the instance its node's model as a module."""
+        self._access.module = module
+
+    def call_hook(self, facts: Rules, name: str, *arguments: Any) -> Any:
+        """Call `loss` or `predict`, perhaps from within another method. They can read only the node's `facts`."""
+        access = self._access
+        around = access.calling, access.entry, access.arrays
+        access.calling, access.entry, access.arrays = facts, name, {}
+        try:
+            return getattr(self._draft, name)(*arguments)
+        except Exception as error:
+            said = f"{self._declared.cls.__name__}.{name}\n{authors_traceback(error)}"
+            where = f"node {facts.node}, round {facts.round}"
+            raise CoreError(CORE_ERRORS["RULES_FAULT"][0], where, None, said) from error
+        finally:
+            access.calling, access.entry, access.arrays = around
 
     def scored(self, name: str) -> F32 | None:
         """Return the scored array as float32 [P], or None if the class has not assigned it yet. Raises CoreError."""

@@ -27,6 +27,8 @@ from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, PACKS, PLANS, SETTABLE,
 MANY_PACKS: Final = 16  # What a call in a loop or a helper counts for.
 _OF_NODES: Final = frozenset({*FACTS, *ARRAYS, *VERBS})
 OF_DRAFTS: Final = YIELDING | {"floor", "first_rate", "success", "validation_loss"}  # facts that a draft may hide
+HOOKS: Final = {"loss": 3, "predict": 2}  # The methods that the engine `torch` calls, with their numbers of arguments.
+_LENT: Final = frozenset({"model", "shard"})  # What that engine shows a class.
 _LOOPS: Final = ast.For | ast.While | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _INSTALLED: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
@@ -43,12 +45,29 @@ class Usage:
     mentioned: set[str] = field(default_factory=set)  # all attributes that are read
     assigned: dict[str, Place] = field(default_factory=dict)  # the attributes of `self`
     called_by_others: set[str] = field(default_factory=set)  # the attributes of `self` in a method of another name
+    lent: set[str] = field(default_factory=set)  # "model" and "shard", if the class reads them and has none of its own
+    hooks: set[str] = field(default_factory=set)  # those of `HOOKS` that it defines, and "model" if anything is `lent`
     packs: int = 0  # an estimate of the messages that a node packs in a round
 
 
 def usage_of(cls: type[Rules], texts: Mapping[str, str]) -> Usage:
     """Search a class. `texts` replace the files of these names."""
     return _Search(cls, texts).run()
+
+
+def hooks_of(cls: type[Rules]) -> frozenset[str]:
+    """Return `Usage.hooks` of a class."""
+    return frozenset(usage_of(cls, {}).hooks)
+
+
+def takes(cls: type, name: str, count: int) -> bool:
+    """Tell whether a method can be called with so many arguments."""
+    is_bound = isinstance(inspect.getattr_static(cls, name), staticmethod | classmethod)
+    try:
+        inspect.signature(getattr(cls, name)).bind(*[None] * (count + (not is_bound)))
+    except TypeError:
+        return False
+    return True
 
 
 def is_authors(value: FunctionType | type | ModuleType) -> bool:
@@ -96,6 +115,7 @@ def _inner(value: Any) -> Iterator[Any]:
 
 class _Search:
     def __init__(self, cls: type[Rules], texts: Mapping[str, str]) -> None:
+        self._cls = cls
         self._family = [one for one in cls.__mro__ if one not in (Rules, object)]
         self._texts = texts
         self._usage = Usage()
@@ -103,14 +123,20 @@ class _Search:
         self._waiting: list[tuple[Any, str]] = []  # A value, and whose `self` its first parameter is.
         self._files: dict[str, tuple[Source, dict[int, list[ast.AST]]]] = {}
         self._of_self: dict[str, Place] = {}  # These count unless the class hides them.
+        self._stored_anywhere: set[str] = set()  # the attributes of any object that are assigned
         self._stored: dict[str, set[str]] = defaultdict(set)  # attributes of `self`, by method
 
     def run(self) -> Usage:
-        for name in (*ENTRIES, *PLANS, "__init__", "__post_init__"):
-            self._follow_member(name)
-        while self._waiting:
-            self._visit(*self._waiting.pop(0))
+        self._follow(*ENTRIES, *PLANS, "__init__", "__post_init__")
         usage = self._usage
+        # A class that calls these methods itself, and knows nothing of the module, has them for its own purposes.
+        fitting = {
+            name for name in HOOKS if callable(getattr(self._cls, name, None)) and takes(self._cls, name, HOOKS[name])
+        }
+        if fitting - usage.mentioned or self._lent():
+            self._follow(*fitting)
+            usage.lent = self._lent()
+            usage.hooks = fitting | ({"model"} if usage.lent else set())
         usage.hidden = {name for one in self._family for name in vars(one)} & _OF_NODES
         usage.hidden |= (self._stored["__init__"] | self._stored["__post_init__"]) & OF_DRAFTS & _OF_NODES
         usage.hidden |= {name for names in self._stored.values() for name in names} & VERBS.keys()
@@ -119,6 +145,16 @@ class _Search:
         own = {name: at for name, at in self._of_self.items() if name.removeprefix("set ") not in usage.hidden}
         usage.places = own | usage.places
         return usage
+
+    def _follow(self, *names: str) -> None:
+        for name in names:
+            self._follow_member(name)
+        while self._waiting:
+            self._visit(*self._waiting.pop(0))
+
+    def _lent(self) -> set[str]:
+        own = {*self._stored_anywhere, *(name for one in self._family for name in vars(one))}
+        return self._usage.called_by_others & _LENT - own
 
     def _follow_member(self, name: str, with_parents: bool = False) -> None:
         members = [vars(one)[name] for one in self._family if name in vars(one)]
@@ -163,7 +199,7 @@ class _Search:
             if not isinstance(n, ast.Attribute):
                 continue
             is_stored = isinstance(n.ctx, ast.Store)
-            usage.mentioned |= set() if is_stored else {n.attr}
+            (self._stored_anywhere if is_stored else usage.mentioned).add(n.attr)
             root = _root(n)
             if isinstance(module := None if root in local else scope.get(root), ModuleType):
                 self._waiting += [(vars(module).get(n.attr), "nobody")] if is_authors(module) else []

@@ -45,7 +45,7 @@ def macro_f1(view: Evaluation) -> dict[str, Any]:
 
 def local_test(view: Evaluation) -> dict[str, Any]:
     """Evaluate each node on its own test samples; a node without any has NaN."""
-    found = [view.evaluate(x, y, view.weights[:, node]) for node, (x, y) in enumerate(view.local_tests)]
+    found = [view.evaluate(x, y, node=node) for node, (x, y) in enumerate(view.local_tests)]
     losses, scores = zip(*found, strict=True)
     return {f"local_{_metric(view)}": scores, "local_loss": losses}
 

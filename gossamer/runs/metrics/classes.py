@@ -25,6 +25,7 @@ def class_scores(job: Job, weights: F32 | None, engine: str | None = None) -> Cl
     y = job.test_y
     products = len(y) * products_per_sample(model)
     count = int(np.clip(_PRODUCTS_MAX // max(1, products), 1, min(_NODES_MAX, len(honest))))
-    guesses = Inference(job, engine).predict_test(weights[:, honest[np.arange(count) * len(honest) // count]])
+    nodes = honest[np.arange(count) * len(honest) // count].tolist()
+    guesses = Inference(job, engine).predict_test(weights[:, nodes], nodes)
     names = job.interface().classes or tuple(map(str, range(model.classes)))
     return ClassScores.of_answers(y.tolist() * count, guesses.ravel().tolist(), names, count)

@@ -61,7 +61,7 @@ def common_scores(job: Job, weights: dict[int, F32], engine: str | None = None) 
     if not weights:
         return {}
     inference = Inference(job, engine)
-    _, scores = inference.evaluate(*inference.test, np.stack(list(weights.values()), axis=1))
+    _, scores = inference.evaluate(*inference.test, np.stack(list(weights.values()), axis=1), list(weights))
     return {
         node: math.inf if math.isnan(score) else score for node, score in zip(weights, scores.tolist(), strict=True)
     }
@@ -75,5 +75,7 @@ def local_scores(job: Job, weights: dict[int, F32], engine: str | None = None) -
         return {}
     inference = Inference(job, engine)
     tests = inference.local_tests
-    scores = {node: inference.evaluate(*tests[node], own)[1] for node, own in weights.items() if len(tests[node][1])}
+    scores = {
+        node: inference.evaluate(*tests[node], own, node)[1] for node, own in weights.items() if len(tests[node][1])
+    }
     return {node: math.inf if math.isnan(score) else score for node, score in scores.items()}

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.experiment import Experiment
-from gossamer.models.inference import Inference, Samples
+from gossamer.models.inference import Inference, Node, Samples
 from gossamer.results.extra_columns import node_means
 from gossamer.runs.metrics.kept import KeptFields
 from gossamer.spec.nn import F32, Bool
@@ -26,7 +26,7 @@ class Evaluation:
 
     All arrays are read-only. Samples are pairs `(x, y)`, where `x` is float32 [n, features] and is scaled as the model
     sees it. The argument `weights` of a method is [P] for one model or [P, M] for several, and defaults to the weights
-    of all nodes.
+    of all nodes. With `node`, a method uses that node's module, its rules' `predict`, and by default its weights.
     """
 
     round: int
@@ -93,21 +93,30 @@ class Evaluation:
         """Each node's own test samples."""
         return self._inference.local_tests
 
-    def predict(self, x: ArrayLike, weights: ArrayLike | None = None) -> NDArray[Any]:
+    def predict(self, x: ArrayLike, weights: ArrayLike | None = None, *, node: int | None = None) -> NDArray[Any]:
         """Return predictions in the form of `y`, such as class numbers: [n, ...] for one model, else [M, n, ...]."""
-        return self._inference.predict(x, self.weights if weights is None else weights)
+        return self._inference.predict(x, *self._models(weights, node))
 
-    def outputs(self, x: ArrayLike, weights: ArrayLike | None = None) -> F32:
+    def outputs(self, x: ArrayLike, weights: ArrayLike | None = None, *, node: int | None = None) -> F32:
         """Return the last layer's outputs (logits): [n, outputs] for one model, [M, n, outputs] for several."""
-        return self._inference.outputs(x, self.weights if weights is None else weights)
+        return self._inference.outputs(x, *self._models(weights, node))
 
-    def evaluate(self, x: ArrayLike, y: ArrayLike, weights: ArrayLike | None = None) -> tuple[Any, Any]:
+    def evaluate(
+        self, x: ArrayLike, y: ArrayLike, weights: ArrayLike | None = None, *, node: int | None = None
+    ) -> tuple[Any, Any]:
         """Return the mean loss and the task's metric, such as accuracy: numbers for one model, [M] for several."""
-        return self._inference.evaluate(x, y, self.weights if weights is None else weights)
+        return self._inference.evaluate(x, y, *self._models(weights, node))
 
-    def gradient(self, x: ArrayLike, y: ArrayLike, weights: ArrayLike | None = None) -> NDArray[np.float32]:
+    def gradient(
+        self, x: ArrayLike, y: ArrayLike, weights: ArrayLike | None = None, *, node: int | None = None
+    ) -> NDArray[np.float32]:
         """Return the gradient of the mean loss, without dropout and weight decay, in the shape of the weights."""
-        return self._inference.gradient(x, y, self.weights if weights is None else weights)
+        return self._inference.gradient(x, y, *self._models(weights, node))
+
+    def _models(self, weights: ArrayLike | None, node: int | None) -> tuple[ArrayLike, Node]:
+        if weights is not None:
+            return weights, node
+        return (self.weights, range(self.weights.shape[1])) if node is None else (self.weights[:, node], node)
 
 
 def read_states(view: Evaluation) -> None:
