@@ -77,7 +77,9 @@ def take_turns(name: str, work: Work, turns: int, device: str, file: Path) -> di
     found: dict[str, list[Result]] = defaultdict(list)
     with ExitStack() as stack:
         programs = ("gossamer", "loop", "vmap")
-        servers = {one: stack.enter_context(rivals.server("modules", THIS.python, THIS.environment)) for one in programs}
+        servers = {
+            one: stack.enter_context(rivals.server("modules", THIS.python, THIS.environment)) for one in programs
+        }
         for seed in range(1 + turns):
             write_work(work, seed, "ring", file)
             for program, ask in list(servers.items()):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, Final
 
@@ -16,16 +15,22 @@ from gossamer.experiment.module_section import modules_of
 from gossamer.job import Job
 from gossamer.models.modules.describing import PROBED_SAMPLES, Form, probed
 from gossamer.models.modules.from_layers import Layers
-from gossamer.models.modules.groups import Batch, Single, agrees, pack
+from gossamer.models.modules.groups import Batch, Group, Single, pack, trial
+from gossamer.models.modules.operations import BATCHED_CHANNELS_LAST, CHANNELS_LAST, Replacements
 from gossamer.models.modules.placing import Slot, slots_of
 from gossamer.models.modules.probing import copy_of, tensors_of
+from gossamer.models.modules.sizes import Sizes, sizes_of
 from gossamer.spec.nn import F32
 from gossamer.spec.settings import Settings
 
 # The numbers of weights and activations in one call. On a CPU, they should stay in the cache.
-_CPU_NUMBERS: Final = 2**21
-_ACCELERATOR_NUMBERS: Final = 2**27
+_CPU_NUMBERS: Final = 2**22
+_ACCELERATOR_NUMBERS: Final = 2**28
 _FEWEST_BATCHED: Final = 4  # On a CPU, `vmap` costs more than it saves for fewer nodes.
+# A batch saves the overhead of each operation, but has slower kernels. On a CPU, that pays only if the mean tensor of
+# one node has at most so many numbers. Training has more overhead to save.
+_SMALL_IN_TRAINING: Final = 2**15
+_SMALL_IN_EVALUATION: Final = 2**13
 
 
 class Architecture:
@@ -39,7 +44,10 @@ class Architecture:
         self.probe = probed(module, form, self._rows, is_lenient="predict" in hooks)
         self.is_by_node = self.probe.has_state or bool(hooks)  # Each node then has an instance of its own.
         self._first = vector_of(module, slots, job.experiment.network.parameters)
+        self._original = module
         self._module = module if device.type == "cpu" else copy_of(module, set(tensors_of(module))).to(device)
+        has_images = any(isinstance(part, nn.Conv2d) for part in module.modules())
+        self._tries_channels_last = has_images and device.type == "cpu" and not self.is_by_node
 
     def new_single(self) -> Single:
         """Return a new instance for one node at a time."""
@@ -51,60 +59,69 @@ class Architecture:
     @cached_property
     def single(self) -> Single:
         """The instance that nodes take turns with."""
+        if self._tries_channels_last and not self._agrees(self._single, CHANNELS_LAST):
+            self._single.replacements = {}
+        return self._single
+
+    @cached_property
+    def _single(self) -> Single:
         return self.new_single()
 
     @cached_property
     def batch(self) -> Batch | None:
         """The instance for many nodes at once, if the module can be batched."""
         batch = Batch(self._copy(), self.slots, self._device)
-        with torch.random.fork_rng(devices=[]):
-            return batch if agrees(batch, self.single, self._first, self._samples) else None
+        tables = [BATCHED_CHANNELS_LAST, {}] if self._tries_channels_last else [{}]
+        return batch if any(self._agrees(batch, table) for table in tables) else None
+
+    def _agrees(self, group: Group, replacements: Replacements) -> bool:
+        """Give a group replacements, and tell whether it then computes what the unchanged module does."""
+        expected = self._expected  # This comes first, since the group may be the one that computes it.
+        group.replacements = replacements
+        found = self._trial(group)
+        return found is not None and expected is not None and torch.allclose(found, expected, 1e-3, 1e-4)
 
     @cached_property
+    def _expected(self) -> Tensor | None:
+        return self._trial(self._single)
+
+    def _trial(self, group: Group) -> Tensor | None:
+        return trial(group, self._first, self._samples.to(self._device, copy=True), is_random=self.probe.is_random)
+
+    @property
     def _samples(self) -> Tensor:
-        return self.form.of(torch.tensor(self._rows, device=self._device))
+        return self.form.of(torch.tensor(self._rows))
 
     @cached_property
-    def _activations(self) -> int:
-        """The numbers that the submodules give for one sample."""
-        if self.probe.changed is None:
-            return self._samples[0].numel()
-        sizes = [self._samples.numel()]
-        module = self._copy().eval()
-        for part in (part for part in module.modules() if not any(True for _ in part.children())):
-            part.register_forward_hook(lambda *call: sizes.extend(one.numel() for one in _tensors_in(call[-1])))
-        with torch.no_grad(), torch.random.fork_rng(devices=[]):
-            module(self._samples)
-        return max(1, sum(sizes) // len(self._samples))
+    def sizes(self) -> Sizes:
+        """How much the module computes. It is measured on the CPU."""
+        return sizes_of(copy_of(self._original, {slot.name for slot in self.slots}), self._samples)
 
-    def nodes_at_once(self, nodes: int, samples: int) -> int:
+    def nodes_at_once(self, nodes: int, samples: int, *, is_training: bool) -> int:
         """Return how many of these nodes to compute in one call with so many samples each.
 
         The answer decides the results' last bits, so it does not depend on any timing.
         """
         is_cpu = self._device.type == "cpu"
-        if self.is_by_node or self.probe.replaces_tensors or nodes < (_FEWEST_BATCHED if is_cpu else 2):
+        fewest = _FEWEST_BATCHED if is_cpu else 2
+        if self.is_by_node or self.probe.replaces_tensors or nodes < fewest:
             return 1
-        most = self._budget // (len(self._first) + samples * self._activations)
-        if most < (_FEWEST_BATCHED if is_cpu else 2) or self.batch is None:
+        small = _SMALL_IN_TRAINING if is_training else _SMALL_IN_EVALUATION
+        if is_cpu and samples * self.sizes.activations > small * self.sizes.tensors:
+            return 1
+        held = samples if is_cpu or is_training else min(samples, self._batch)  # An evaluation can take several calls.
+        most = self._budget // (len(self._first) + held * self.sizes.activations)
+        if most < fewest or self.batch is None:
             return 1
         return -(-nodes // -(-nodes // most))  # The calls get equal shares.
 
     def samples_at_once(self, nodes: int) -> int:
         """Return how many samples of so many nodes to evaluate in one call."""
-        return max(self._batch, self._budget // (nodes * self._activations))
+        return max(self._batch, self._budget // (nodes * self.sizes.activations))
 
     @property
     def _budget(self) -> int:
         return _CPU_NUMBERS if self._device.type == "cpu" else _ACCELERATOR_NUMBERS
-
-
-def _tensors_in(value: Any) -> Iterator[Tensor]:
-    if isinstance(value, Tensor):
-        yield value
-    elif isinstance(value, tuple | list):
-        for one in value:
-            yield from _tensors_in(one)
 
 
 def as_seen(job: Job, stored: Any) -> Any:

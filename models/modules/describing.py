@@ -44,8 +44,9 @@ def describe(modules: Sequence[nn.Module], model: ModelSection, dataset: Dataset
     rows = dataset.x[:PROBED_SAMPLES] * np.float32(dataset.feature_scale) + np.float32(dataset.feature_offset)
     hooks = model.rule_hooks or ()
     distinct = list({id(module): module for module in modules}.values())
-    form = _form(distinct[0], model, dataset, rows, is_lenient="predict" in hooks)
-    probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct}
+    form, first = _form(distinct[0], model, dataset, rows, is_lenient="predict" in hooks)
+    probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct[1:]}
+    probes[id(distinct[0])] = first
     layers = [held_layers(module, probes[id(module)]) for module in modules]
     if len(set(layers)) > 1:
         layers = [held_layers(module, probes[id(module)], is_mixed=True) for module in modules]
@@ -74,8 +75,10 @@ def probed(module: nn.Module, form: Form, rows: NDArray[Any], *, is_lenient: boo
         raise RunError(f"{what}\n{authors_traceback(error)}", "model.module") from error
 
 
-def _form(module: nn.Module, model: ModelSection, dataset: Dataset, rows: NDArray[Any], *, is_lenient: bool) -> Form:
-    """Return the first form that the module takes: the data's own type comes first, then float32, then int64."""
+def _form(
+    module: nn.Module, model: ModelSection, dataset: Dataset, rows: NDArray[Any], *, is_lenient: bool
+) -> tuple[Form, Probe]:
+    """Return the first form that the module takes, and its probe. The types are the data's own, float32 and int64."""
     width = dataset.x.shape[1]
     axes = tuple(map(int, dataset.axes)) if dataset.axes and np.prod(dataset.axes) == width else (width,)
     shapes = [(axes, False)]
@@ -89,12 +92,13 @@ def _form(module: nn.Module, model: ModelSection, dataset: Dataset, rows: NDArra
     is_whole = dataset.feature_scale == 1 and bool((rows == np.floor(rows)).all())
     dtypes = dict.fromkeys([*filter(None, [model.dtype]), "float32", *["int64"] * is_whole])
     forms = [Form(shape, dtype, is_last) for shape, is_last in shapes for dtype in dtypes]
-    form = next((one for one in forms if probed(module, one, rows, is_lenient=True).changed is not None), None)
-    form = form or forms[0 if is_lenient or _has_embedding(module) else list(dtypes).index("float32")]
+    tried = ((one, probed(module, one, rows, is_lenient=True)) for one in forms)
+    likely = forms[0 if is_lenient or _has_embedding(module) else list(dtypes).index("float32")]
+    form, found = next((pair for pair in tried if pair[1].changed is not None), (likely, None))
     if "int" in form.dtype and max(-float(dataset.x.min()), float(dataset.x.max())) >= _EXACT_BELOW:
         what = f"has whole numbers of {_EXACT_BELOW:,} or more, which nodes cannot hold exactly"
         raise RunError(what, dataset.name, "number the tokens from 0")
-    return form
+    return form, found or probed(module, form, rows, is_lenient=is_lenient)
 
 
 def _has_embedding(module: nn.Module) -> bool:

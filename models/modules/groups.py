@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any, override
 
 import numpy as np
@@ -13,16 +13,19 @@ from torch import Tensor, nn
 from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
+from gossamer.models.modules.operations import PRODUCTS, Replacements, Replacing
 from gossamer.models.modules.placing import Slot
 from gossamer.models.modules.probing import logits_of, tensors_of
-from gossamer.models.modules.recurrent import UnrolledRecurrence
+from gossamer.models.modules.recurrent import UNROLLED
 from gossamer.spec.nn import F32
+from gossamer.util.seeding import seeded
 
 
-def unpacked(slots: Sequence[Slot], vectors: F32, device: torch.device) -> list[Tensor]:
+def unpack(slots: Sequence[Slot], vectors: F32, tensors: Sequence[Tensor]) -> None:
     """Copy the slots of vectors [n, P] into tensors [n, ...]."""
-    whole = torch.from_numpy(vectors).to(device)
-    return [_view(slot, whole).clone(memory_format=torch.contiguous_format) for slot in slots]
+    whole = torch.from_numpy(vectors).to(tensors[0].device)
+    for slot, tensor in zip(slots, tensors, strict=True):
+        tensor.copy_(_view(slot, whole))
 
 
 def pack(slots: Sequence[Slot], tensors: Sequence[Tensor], vectors: F32) -> None:
@@ -45,6 +48,7 @@ class Group:
         self.module, self.slots, self.device = module, slots, device
         self.trained = [at for at, slot in enumerate(slots) if slot.role == "weight"]
         self.tensors: list[Tensor] = []
+        self.replacements: Replacements = {}
         self._is_training: bool | None = None
 
     def load(self, vectors: F32) -> None:
@@ -78,9 +82,7 @@ class Single(Group):
 
     def _take(self, vectors: F32) -> None:
         self.refresh()
-        whole = torch.from_numpy(vectors).to(self.device)
-        for slot, tensor in zip(self.slots, self.tensors, strict=True):
-            tensor.copy_(_view(slot, whole))
+        unpack(self.slots, vectors, self.tensors)
 
     def refresh(self) -> None:
         """Look up the module's tensors again, which a user's code may have replaced."""
@@ -101,7 +103,8 @@ class Single(Group):
 
     @override
     def forward(self, x: Tensor, extras: Sequence[Tensor] = ()) -> tuple[Tensor, Sequence[Tensor]]:
-        result = self.predict(self.lend(), x[0]) if self.predict else self.module(x[0], *(one[0] for one in extras))
+        with Replacing(self.replacements) if self.replacements else nullcontext():
+            result = self.predict(self.lend(), x[0]) if self.predict else self.module(x[0], *(one[0] for one in extras))
         return torch.as_tensor(logits_of(result), device=self.device)[None], self.leaves
 
 
@@ -112,12 +115,13 @@ class Batch(Group):
         super().__init__(module, slots, device)
         self._names = [slot.name for slot in slots]
         self._is_tied = len(list(module.named_parameters(remove_duplicate=False))) > len(list(module.parameters()))
-        self._recurrent = [part for part in module.modules() if isinstance(part, nn.RNNBase)]
-        for part in self._recurrent:
-            vars(part)["flatten_parameters"] = lambda: None  # Batched tensors have no storage to move.
+        for part in module.modules():
+            if isinstance(part, nn.RNNBase):
+                vars(part)["flatten_parameters"] = lambda: None  # Batched tensors have no storage to move.
 
     def _take(self, vectors: F32) -> None:
-        self.tensors = unpacked(self.slots, vectors, self.device)
+        self.tensors = [torch.empty(len(vectors), *slot.shape, device=self.device) for slot in self.slots]
+        unpack(self.slots, vectors, self.tensors)
 
     @override
     def forward(self, x: Tensor, extras: Sequence[Tensor] = ()) -> tuple[Tensor, Sequence[Tensor]]:
@@ -130,7 +134,8 @@ class Batch(Group):
 
     def _call(self, tensors: Sequence[Tensor], *inputs: Tensor) -> Tensor:
         named = dict(zip(self._names, tensors, strict=True))
-        return logits_of(functional_call(self.module, named, inputs, tie_weights=self._is_tied))
+        with Replacing({**UNROLLED, **PRODUCTS, **self.replacements}):
+            return logits_of(functional_call(self.module, named, inputs, tie_weights=self._is_tied))
 
     @contextmanager
     def _batchable_operations(self) -> Iterator[None]:
@@ -139,28 +144,28 @@ class Batch(Group):
             stack.enter_context(sdpa_kernel(SDPBackend.MATH))
             stack.callback(torch.backends.mha.set_fastpath_enabled, torch.backends.mha.get_fastpath_enabled())
             torch.backends.mha.set_fastpath_enabled(False)
-            if self._recurrent:
-                stack.enter_context(UnrolledRecurrence())
             yield
 
 
-def agrees(batch: Batch, single: Single, start: F32, x: Tensor) -> bool:
-    """Tell whether a module can be batched: two nodes with different weights must get what each gets by itself."""
-    vectors = np.stack([start, start * np.float32(0.5)])
-    inputs = torch.stack([x, x.flip(0)])
+def trial(group: Group, start: F32, x: Tensor, *, is_random: bool) -> Tensor | None:
+    """Return a node's results in both modes, which all ways to run a module must agree on; None if this way fails.
+
+    In a batch, the node comes second, after one with other weights and samples.
+    """
+    nodes = 2 if isinstance(group, Batch) else 1
+    vectors, inputs = np.stack([start, start * np.float32(0.5)])[-nodes:], torch.stack([x.flip(0), x])[-nodes:]
     try:
-        with warnings.catch_warnings(), torch.no_grad():
+        with warnings.catch_warnings(), seeded(0), torch.no_grad():
             warnings.filterwarnings("error", "There is a performance drop")  # `vmap` would loop over the nodes.
-            batch.load(vectors)
-            batch.set_training(False)
-            together, common = batch.forward(inputs)[0], batch.forward(inputs[:1])[0]
-            batch.set_training(True)
+            group.load(vectors)
+            group.set_training(False)
+            own = group.forward(inputs)[0]
+            common = group.forward(x[None])[0] if nodes > 1 else own
+            group.set_training(True)
             with torch.enable_grad():
-                result, leaves = batch.forward(inputs)
-                torch.autograd.grad(result.sum(), leaves, allow_unused=True)
-            single.load(vectors[1:])
-            single.set_training(False)
-            alone = torch.cat([single.forward(one[None])[0] for one in inputs])
-    except Exception:  # Any module that `vmap` cannot run is run node by node, which also reports its real errors.
-        return False
-    return torch.allclose(torch.stack([common[1], together[1]]), alone, 1e-3, 1e-4)
+                trained, leaves = group.forward(inputs)
+                if nodes > 1:
+                    torch.autograd.grad(trained.sum(), leaves, allow_unused=True)
+            return torch.stack([own[-1], common[-1], *[trained[-1]] * (not is_random)])
+    except Exception:  # The plain way, node by node, reports a module's real errors.
+        return None

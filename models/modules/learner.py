@@ -76,6 +76,11 @@ class Learner:
         """Whether a simulation has left the state of its nodes here."""
         return self.hooks is not None
 
+    @property
+    def products_per_sample(self) -> int:
+        """About how many multiplications the largest module needs for one sample."""
+        return max(one.sizes.products + one.sizes.activations for one in set(self._architectures))
+
     def start(self) -> None:
         """Forget the state of all nodes' modules."""
         self._instances = {}
@@ -150,7 +155,8 @@ class Learner:
         for at in sorted(range(len(tasks)), key=lambda at: -tasks[at].steps):
             places[self._architecture(tasks[at].node)].append(at)
         for architecture, own in places.items():
-            size = 1 if is_apart and architecture.probe.is_random else architecture.nodes_at_once(len(own), samples)
+            is_alone = is_apart and architecture.probe.is_random
+            size = 1 if is_alone else architecture.nodes_at_once(len(own), samples, is_training=is_training)
             for first in range(0, len(own), size):
                 some = own[first : first + size]
                 group = (len(some) > 1 and architecture.batch) or self.instance(tasks[some[0]].node)
@@ -236,8 +242,7 @@ class Learner:
         for architecture, group, places, vectors in self._groups(tasks, self._settings.batch, is_training=True):
             some = [tasks[at] for at in places]
             steps, states = [task.steps for task in some], [task.state for task in some if task.state is not None]
-            rates = np.array([task.rate for task in some], np.float32)
-            descent = Descent(self._settings, group, states, rates, steps)
+            descent = Descent(self._settings, group, states, [task.rate for task in some], steps)
             totals = torch.zeros(len(some), device=self.device)
             with reporting_errors(f"node {some[0].node}, round {some[0].round}"):
                 self._seed(some[0])
@@ -246,7 +251,7 @@ class Learner:
                     group.set_training(True)
                     losses, gradients = self._backward(architecture, group, some[:busy], *self._take(rows[:busy]), step)
                     totals[:busy] += losses
-                    descent.step(step, gradients, busy)
+                    descent.step(gradients, busy)
             descent.finish()
             if isinstance(group, Single):
                 group.refresh()
@@ -274,7 +279,8 @@ class Learner:
                 target = losses.sum() if slopes is None else z
             if not target.requires_grad:
                 raise RunError("does not depend on the model's parameters", "the loss", "do not detach the outputs")
-            return losses.detach(), torch.autograd.grad(target, leaves, slopes, materialize_grads=True)
+            gradients = torch.autograd.grad(target, leaves, slopes, materialize_grads=True)
+        return losses.detach(), [one[None] for one in gradients] if isinstance(group, Single) else gradients
 
     def _own_loss(self, architecture: Architecture, group: Single, task: Task, x: Tensor, y: Tensor) -> Tensor:
         assert self.hooks is not None and task.node is not None

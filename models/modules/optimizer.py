@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from itertools import groupby
+from typing import Final, NamedTuple
 
 import numpy as np
 import torch
 from torch import Tensor
+from torch.optim.adam import adam
+from torch.optim.sgd import sgd
 
-from gossamer.models.modules.groups import Group, pack, unpacked
+from gossamer.models.modules.groups import Group, pack, unpack
 from gossamer.spec.constants import Optimizer
 from gossamer.spec.nn import F32
 from gossamer.spec.settings import Settings
 
 _POWERS: Final = 2  # Adam's state begins with the powers of its two betas.
+_LATE_STEP: Final = 1e30  # At this step, PyTorch's Adam corrects no bias. The powers do that here, as on nodes.
 
 
 def state_floats(settings: Settings) -> int:
@@ -24,54 +28,91 @@ def state_floats(settings: Settings) -> int:
     return settings.model.parameters if settings.momentum else 0
 
 
+class _Alike(NamedTuple):
+    """Neighbours in a group that have the same rate, powers and number of steps, so that one call moves them."""
+
+    nodes: slice
+    rate: float
+    powers: F32  # [nodes, 2] for Adam
+    tensors: list[list[Tensor]]  # the weights, and then each moment
+
+
 class Descent:
     """The optimizers of a group's nodes during one round, whose states are views of the core's memory."""
 
     def __init__(
-        self, settings: Settings, group: Group, states: Sequence[F32], rates: F32, steps: Sequence[int]
+        self, settings: Settings, group: Group, states: Sequence[F32], rates: Sequence[float], steps: Sequence[int]
     ) -> None:
-        self._settings, self._group, self._states = settings, group, states
+        self._settings, self._states = settings, states
         self._slots = [group.slots[at] for at in group.trained]
         self._is_adam = settings.optimizer is Optimizer.ADAM
         count, first = settings.model.parameters, _POWERS if self._is_adam else 0
         self._places = [slice(at, at + count) for at in range(first, state_floats(settings), count)]
-        self._moments = [unpacked(self._slots, self._stacked(place), group.device) for place in self._places]
-        factors = np.broadcast_to(-rates, (1, max(steps), len(rates)))
-        self._factors = torch.tensor(
-            self._adam_factors(rates, steps) if self._is_adam else factors, device=group.device
-        )
+        self._weights = [group.tensors[at] for at in group.trained]
+        self._moments = [list(map(torch.empty_like, self._weights)) for _ in self._places]
+        for place, moment in zip(self._places, self._moments, strict=True):
+            unpack(self._slots, self._stacked(place), moment)
+        self._powers = self._stacked(slice(first)) if self._is_adam else np.zeros((len(rates), 0), np.float32)
+        self._alike, end = [], 0
+        for (rate, *_), same in groupby(zip(rates, steps, self._powers.tolist(), strict=True)):
+            nodes = slice(end, end := end + len(list(same)))
+            tensors = [[one[nodes] for one in own] for own in (self._weights, *self._moments)]
+            self._alike.append(_Alike(nodes, rate, self._powers[nodes], tensors))
 
     def _stacked(self, place: slice) -> F32:
         return np.stack([state[place] for state in self._states])
 
-    def _adam_factors(self, rates: F32, steps: Sequence[int]) -> F32:
-        """Advance the powers, and return the corrected rate and the correction of the second moment, [2, steps, n]."""
-        betas = np.array([self._settings.beta1, self._settings.beta2], np.float32)
-        terms = np.concatenate([self._stacked(slice(_POWERS))[None], np.tile(betas, (max(steps), len(rates), 1))])
-        powers = np.multiply.accumulate(terms)
-        for node, (state, count) in enumerate(zip(self._states, steps, strict=True)):
-            state[:_POWERS] = powers[count, node]
-        return np.stack([-rates / (1 - powers[1:, :, 0]), 1 / (1 - powers[1:, :, 1])])
+    def step(self, gradients: Sequence[Tensor], nodes: int) -> None:
+        """Move the first so many nodes by their gradients [nodes, ...]."""
+        for alike in self._alike:
+            if alike.nodes.start < nodes:
+                own = list(gradients) if len(self._alike) == 1 else [one[alike.nodes] for one in gradients]
+                (self._adam if self._is_adam else self._sgd)(alike, own)
 
-    def step(self, number: int, gradients: Sequence[Tensor], nodes: int) -> None:
-        """Move the first so many nodes by their gradients."""
-        settings, factors = self._settings, self._factors[:, number, :nodes]
-        by_rank: dict[int, Sequence[Tensor]] = {}
-        for k, (at, g) in enumerate(zip(self._group.trained, gradients, strict=True)):
-            w, *moments = (one[:nodes] for one in (self._group.tensors[at], *(own[k] for own in self._moments)))
-            if w.ndim not in by_rank:
-                by_rank[w.ndim] = factors.view(len(factors), nodes, *[1] * (w.ndim - 1)).unbind()
-            rate, *correction = by_rank[w.ndim]
-            g = g.add(w, alpha=float(settings.weight_decay)) if settings.weight_decay else g
-            if self._is_adam:
-                mean = moments[0].lerp_(g.expand_as(w), 1 - float(settings.beta1))
-                square = moments[1].mul_(float(settings.beta2)).addcmul_(g, g, value=1 - float(settings.beta2))
-                w.addcdiv_(rate * mean, (square * correction[0]).sqrt_().add_(float(settings.epsilon)))
-            else:
-                w.addcmul_(moments[0].mul_(float(settings.momentum)).add_(g) if moments else g, rate)
+    def _sgd(self, alike: _Alike, gradients: list[Tensor]) -> None:
+        weights, *moments = alike.tensors
+        sgd(
+            weights,
+            gradients,
+            moments[0] if moments else [None] * len(weights),
+            foreach=True,
+            lr=alike.rate,
+            weight_decay=float(self._settings.weight_decay),
+            momentum=float(self._settings.momentum),
+            dampening=0,
+            nesterov=False,
+            maximize=False,
+        )
+
+    def _adam(self, alike: _Alike, gradients: list[Tensor]) -> None:
+        settings, (weights, means, squares) = self._settings, alike.tensors
+        alike.powers[:] *= np.array([settings.beta1, settings.beta2], np.float32)
+        first, second = (1 - alike.powers[0]).tolist()
+        adam(
+            weights,
+            # The fused kernel walks through memory, so all its tensors must have one layout.
+            [
+                g if g.stride() == w.stride() else torch.empty_like(w).copy_(g)
+                for w, g in zip(weights, gradients, strict=True)
+            ],
+            means,
+            squares,
+            [],
+            [weights[0].new_full((), _LATE_STEP)] * len(weights),
+            fused=True,
+            lr=alike.rate * second**0.5 / first,
+            eps=float(settings.epsilon) * second**0.5,
+            beta1=float(settings.beta1),
+            beta2=float(settings.beta2),
+            weight_decay=float(settings.weight_decay),
+            amsgrad=False,
+            maximize=False,
+        )
 
     def finish(self) -> None:
-        """Write the moments back."""
+        """Write the moments and powers back."""
+        for state, powers in zip(self._states, self._powers, strict=False):  # Plain SGD has no states.
+            state[: len(powers)] = powers
         for place, moment in zip(self._places, self._moments, strict=True):
             pack(self._slots, moment, vectors := self._stacked(place))
             for state, vector in zip(self._states, vectors, strict=True):

@@ -3,27 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Final
 
 import torch
 from torch import Tensor
 from torch.nn import functional
-from torch.overrides import TorchFunctionMode
 
-State = tuple[Tensor, ...]
+from gossamer.models.modules.operations import Replacements
+
+State = tuple[Tensor, ...]  # Each is [features, B], so that a gate is one block of memory.
 Cell = Callable[[Tensor, Tensor, State], State]  # It gets the projections of the input and of the last output.
 
 
 def _gru(seen: Tensor, fed_back: Tensor, state: State) -> State:
-    size = state[0].shape[-1]
-    (gates, new), (more_gates, more_new) = seen.split(2 * size, -1), fed_back.split(2 * size, -1)
-    reset, update = torch.sigmoid(gates + more_gates).chunk(2, -1)
+    size = len(state[0])
+    (gates, new), (more_gates, more_new) = seen.split(2 * size), fed_back.split(2 * size)
+    reset, update = torch.sigmoid(gates + more_gates).chunk(2)
     candidate = torch.tanh(new + reset * more_new)
     return (candidate + update * (state[0] - candidate),)
 
 
 def _lstm(seen: Tensor, fed_back: Tensor, state: State) -> State:
-    entering, forgetting, candidate, leaving = (seen + fed_back).chunk(4, -1)
+    entering, forgetting, candidate, leaving = (seen + fed_back).chunk(4)
     memory = torch.sigmoid(forgetting) * state[1] + torch.sigmoid(entering) * torch.tanh(candidate)
     return torch.sigmoid(leaving) * torch.tanh(memory), memory
 
@@ -34,13 +36,6 @@ _CELLS: Final[dict[Any, Cell]] = {
     torch.rnn_tanh: lambda seen, fed_back, state: (torch.tanh(seen + fed_back),),
     torch.rnn_relu: lambda seen, fed_back, state: (torch.relu(seen + fed_back),),
 }
-
-
-class UnrolledRecurrence(TorchFunctionMode):
-    """While this is entered, `nn.GRU`, `nn.LSTM` and `nn.RNN` are unrolled. Packed sequences and projections raise."""
-
-    def __torch_function__(self, func: Any, types: Any, args: Sequence[Any] = (), kwargs: Any = None) -> Any:
-        return _layers(_CELLS[func], *args) if func in _CELLS else func(*args, **(kwargs or {}))
 
 
 def _layers(
@@ -76,8 +71,20 @@ def _layers(
 def _sweep(cell: Cell, x: Tensor, state: State, own: Sequence[Any], *, is_reversed: bool) -> tuple[Tensor, State]:
     """Run one direction of one layer over x [T, B, features]."""
     weight, fed_back_weight, bias, fed_back_bias = own
-    steps, outputs = functional.linear(x, weight, bias).unbind(), []
-    for seen in reversed(steps) if is_reversed else steps:
-        state = cell(seen, functional.linear(state[0], fed_back_weight, fed_back_bias), state)
+    steps, outputs, state = x.mT.contiguous().unbind(), [], tuple(one.T for one in state)
+    project, feed_back = (_projection(*pair, x.shape[1]) for pair in ((weight, bias), (fed_back_weight, fed_back_bias)))
+    for step in reversed(steps) if is_reversed else steps:
+        state = cell(project(step), feed_back(state[0]), state)
         outputs.append(state[0])
-    return torch.stack(outputs[::-1] if is_reversed else outputs), state
+    return torch.stack(outputs[::-1] if is_reversed else outputs).mT, tuple(one.T for one in state)
+
+
+def _projection(weight: Tensor, bias: Tensor | None, samples: int) -> Callable[[Tensor], Tensor]:
+    if bias is None:
+        return weight.mm
+    columns = bias[:, None].expand(-1, samples).contiguous()
+    return lambda x: weight.mm(x).add_(columns)
+
+
+# Packed sequences and projections raise.
+UNROLLED: Final[Replacements] = {function: partial(_layers, cell) for function, cell in _CELLS.items()}

@@ -23,7 +23,7 @@ def class_scores(job: Job, weights: F32 | None, engine: str | None = None) -> Cl
     if weights is None or not model.objective.has_classes:
         return None
     y = job.test_y
-    products = len(y) * products_per_sample(model)
+    products = len(y) * (job.learner.products_per_sample if model.is_foreign else products_per_sample(model))
     count = int(np.clip(_PRODUCTS_MAX // max(1, products), 1, min(_NODES_MAX, len(honest))))
     nodes = honest[np.arange(count) * len(honest) // count].tolist()
     guesses = Inference(job, engine).predict_test(weights[:, nodes], nodes)
