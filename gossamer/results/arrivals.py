@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Final
 
+from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
 from gossamer.experiment.frames import can_have_independent_frames, has_independent_frames
 from gossamer.spec.constants import MTU_MAX, PolicyKind
@@ -55,8 +57,9 @@ def _messages_sent(experiment: Experiment, totals: Mapping[str, int], arrived: i
 
 
 def _remedy(experiment: Experiment, frames_per_message: float) -> str:
-    if can_have_independent_frames(experiment):
-        return 'set policy.frames = "independent", so that it costs only its own values'
+    with suppress(GossamerError):  # A draft in a run's folder is not loaded, so what it packs is unknown.
+        if can_have_independent_frames(experiment):
+            return 'set policy.frames = "independent", so that it costs only its own values'
     # Messages differ in length, so the suggested frame has some room to spare.
     mtu_bytes = min(math.ceil(1.25 * frames_per_message) * experiment.link.mtu_bytes, MTU_MAX)
     return f"shorten the messages, or set link.mtu_bytes = {mtu_bytes} if your network carries such frames"
