@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
@@ -15,23 +15,20 @@ from gossamer.native import FIRMWARE, declarations
 from gossamer.rules import Rules, RulesFaultError
 from gossamer.rules.author import F32, State
 from gossamer.rules.declare import Fields
-from gossamer.rules.drafts.interface import check_falsifiable
+from gossamer.rules.draft_messages import Encoder
 from gossamer.rules.drafts.lent_module import LentModule
 from gossamer.rules.drafts.program import Draft
 from gossamer.rules.drafts.runner import Runner
 from gossamer.rules.program import layers_of
 from gossamer.rules.table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE
-from gossamer.spec.array_message import DTYPES, Array, element_of
-from gossamer.spec.constants import RULES_FAULTS, Element
+from gossamer.spec.array_message import Encoded
+from gossamer.spec.constants import RULES_FAULTS
+from gossamer.spec.settings import Settings
+from gossamer.twin_sim.native_nodes import too_long
 
 _FAULT_NAMES: Final = {number: name for name, (number, _) in RULES_FAULTS.items()}
 _MOST: Final = 2**32 - 1  # steps, and GS_RULES_LAST
 _AHEAD_VALUES: Final = 2**24  # of a node's messages
-_STORAGE: Final[dict[int, str]] = {
-    Element.FLOAT: "GS_RULES_F32",
-    Element.WHOLE: "GS_RULES_I64",
-    Element.BOOL: "GS_RULES_BOOL",
-}
 
 Schedule = Callable[[int, Callable[[], Any]], Any]  # runs a node's call, and returns its result
 
@@ -42,8 +39,8 @@ def rules_interface(core: Path) -> tuple[Any, Any]:
     import cffi
 
     ffi = cffi.FFI()
-    for header in "base/gs_rng.h", "rules/gs_rules.h":
-        ffi.cdef(declarations(FIRMWARE / "node" / header))
+    for header in "node/base/gs_rng.h", "node/rules/gs_rules.h", "port/native/gs_native_drafts.h":
+        ffi.cdef(declarations(FIRMWARE / header))
     return ffi, ffi.dlopen(str(core))
 
 
@@ -52,8 +49,8 @@ class _Core(Rules):
 
     view: Any  # gs_rules_node_t *
 
-    def __init__(self, ffi: Any, lib: Any, state: State, falsifies: bool) -> None:
-        self._ffi, self._lib, self._state, self._falsifies = ffi, lib, state, falsifies
+    def __init__(self, ffi: Any, lib: Any, state: State) -> None:
+        self._ffi, self._lib, self._state = ffi, lib, state
         self._where = ffi.new("char[]", b"")
 
     def _do(self, verb: str, *arguments: Any) -> Any:
@@ -84,34 +81,23 @@ class _Core(Rules):
         return self._do("read", message, *self._floats(out))
 
     def message(self, message: Any) -> Any:
-        """Return the arrays of a message that has no gaps."""
-        if not self._state.sends_arrays:
-            self.read(message, values := np.empty(self.view.parameters, np.float32))
-            return values
-        arrays = tuple(self._array(message, position) for position in range(self._do("array_count", message)))
-        return arrays if len(arrays) > 1 else arrays[0]
+        """Return a copy of a message that has no gaps: a model, or the bytes of anything else."""
+        length = self._ffi.new("uint32_t *")
+        if payload := self._lib.gs_native_waiting_payload(self.view, message, length):
+            return np.frombuffer(self._ffi.buffer(payload, length[0]), np.uint8).copy()
+        self.read(message, values := np.empty(self.view.parameters, np.float32))
+        return values
 
-    def _array(self, *which: int) -> Any:
-        element = self._do("array_element", *which)
-        shape = [self._do("array_length", *which, axis) for axis in range(self._do("array_rank", *which))]
-        array = np.empty(shape, DTYPES[element])
-        self._do("read_array", *which, self._ffi.from_buffer(array), array.size, getattr(self._lib, _STORAGE[element]))
-        return array[()]
+    def _pack_encoded(self, weight: np.float32, encoded: Encoded) -> Any:
+        if number := self._lib.gs_native_pack_payload(self.view, encoded.payload, len(encoded.payload)):
+            return number
+        raise too_long(encoded.payload)
 
-    def _pack_arrays(self, weight: np.float32, arrays: Sequence[Array]) -> Any:
-        if self._falsifies:
-            check_falsifiable(arrays)
-        ffi = self._ffi
-        members = [
-            (
-                ffi.from_buffer(one),
-                getattr(self._lib, _STORAGE[element_of(one)]),
-                one.ndim,
-                ffi.new("uint32_t[]", one.shape),
-            )
-            for one in arrays
-        ]
-        return self._do("pack_arrays", weight, ffi.new("gs_rules_array_t[]", members), len(arrays))
+    def falsified(self, values: F32, first: int) -> F32:
+        """Return what the node sends instead of some floats if it is a liar."""
+        told = values.copy()
+        self._lib.gs_native_falsify(self.view, *self._floats(told), first)
+        return told
 
     def field(self, message: Any) -> Any:
         return self._do("field", message)
@@ -172,6 +158,7 @@ class DraftCalls:
         self._seed, self._parts = job.experiment.experiment.seed, int(job.config["rules_parts"])
         is_lossless = job.experiment.experiment.pace == "lockstep" and job.plan.leaves_frames_alone
         self._reads_ahead = is_lossless and "message" in draft.uses and not draft.indexed and self._parts == 1
+        self._settings = Settings.from_words(job.config)
         self._liars_falsify = job.experiment.faults.lie != "none" and not draft.needs["tells_lies"]
         self._nodes: dict[int, tuple[Runner, _Core]] = {}
         self._held: list[Any] = []  # what the table points to
@@ -248,7 +235,8 @@ class DraftCalls:
         if view.id not in self._nodes:
             state = State(self._seed, view.rng.stream, view.id, self._parts, view.parameters, steps=2**62)
             state.layers, state.sends_arrays = self._layers, self._draft.sends_arrays
-            node = _Node(self._ffi, self._lib, state, view.lies and self._liars_falsify)
+            node = _Node(self._ffi, self._lib, state)
+            state.encoder = Encoder(self._settings, node.falsified if view.lies and self._liars_falsify else None)
             self._nodes[view.id] = self._draft.runner(self._values), node
             if self.hooks:
                 self._nodes[view.id][0].lend(LentModule(self._job.learner, view.id))

@@ -66,6 +66,8 @@ class NativeCoordinator(Coordinator):
         if self._settings.pulls_parts:
             self._carry_and_ask(MessageType.SYNC, number, here, lost)
         self._carry_and_ask(MessageType.COMMIT, number, here, lost)
+        if self._attack is not None:
+            self._attack.attacker.end_round(number)
         return self._rows(here, lost)
 
     def _train(self, present: list[int]) -> None:

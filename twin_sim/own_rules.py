@@ -140,7 +140,7 @@ class OwnRules(Policy):
             for number in who:
                 engines[number].round, engines[number].w, engines[number].samples = round_, w[:, number], self._samples
                 nodes[number].new_round()
-                nodes[number].connect(engines[number], self._peers[:, number].tolist())
+                nodes[number].connect(engines[number], self._peers[:, number].tolist(), engines[number].encoder)
                 nodes[number].begin(
                     round=round_ if self._plans is None else self._plans.counted(round_),
                     peers=degree[number],
@@ -344,7 +344,8 @@ class OwnRules(Policy):
         for column, message in enumerate(messages):
             if (encoded := message.encoded) is not None:
                 parts.payload_bytes[0, column] = len(encoded.payload)
-                parts.rejected[0, column] = is_rejected(message.weight, encoded.arrays, self._settings.max_norm)
+                max_norm = self._settings.max_norm
+                parts.rejected[0, column] = encoded.is_rejected or is_rejected(message.weight, encoded.arrays, max_norm)
 
     # --- merging ---------------------------------------------------------------------------------------------------
 

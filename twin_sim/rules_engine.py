@@ -8,13 +8,13 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from gossamer.rules.author import U32
-from gossamer.rules.drafts.interface import check_falsifiable
+from gossamer.rules.draft_messages import Encoder
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.table import BY_SAMPLE
 from gossamer.spec import array_message, nn, quant
 from gossamer.spec.constants import Lie, Unit
 from gossamer.spec.nn import F32, I64, Dropout, Network
-from gossamer.spec.robust import lie
+from gossamer.spec.robust import falsified
 from gossamer.spec.settings import Settings
 from gossamer.spec.slices import cut_slices
 from gossamer.spec.units import Units
@@ -66,8 +66,6 @@ class NodeEngine:
     def encode(self, field: np.float32, arrays: Sequence[array_message.Array]) -> array_message.Encoded:
         """Return the message of some arrays that the node packs. Raises RulesFaultError if it is too large."""
         assert self.settings.rules is not None and self.settings.rules.arrays is not None
-        if self.falsifies and self.settings.lie is not Lie.NONE:
-            check_falsifiable(arrays)
         encoded = array_message.encode(field, self._falsified(arrays) if self.falsifies else arrays, self.settings.bits)
         if not self.settings.rules.arrays.allows(arrays, len(encoded.payload)):
             raise RulesFaultError("BOUND")
@@ -76,15 +74,19 @@ class NodeEngine:
     def _falsified(self, arrays: Sequence[array_message.Array]) -> list[array_message.Array]:
         """Return a liar's arrays. Their floats count as the coordinates of one vector; single numbers stay true."""
         told, at = list(arrays), 0
-        floats = {position: one for position, one in enumerate(arrays) if one.dtype.kind == "f"}
-        values = self._lie(np.concatenate([np.zeros(0, np.float32), *(one.ravel() for one in floats.values())]))
-        for position, one in floats.items():
-            told[position] = values[at : at + one.size].reshape(one.shape) if one.ndim else one
-            at += one.size
+        for position, one in enumerate(arrays):
+            if array_message.is_falsifiable(one):
+                told[position] = self._lie(one.astype(np.float32).ravel(), at).reshape(one.shape)
+            at += one.size if one.dtype.kind == "f" else 0
         return told
 
-    def _lie(self, values: F32) -> F32:
-        return lie(self.settings, self.round, np.tile(values[:, None], self.settings.nodes))[:, self.number]
+    def _lie(self, values: F32, first: int = 0) -> F32:
+        return falsified(self.settings, self.round, np.array([self.number]), values[:, None], first)[:, 0]
+
+    @property
+    def encoder(self) -> Encoder:
+        """How the node writes a draft's messages."""
+        return Encoder(self.settings, self._lie if self.falsifies and self.settings.lie is not Lie.NONE else None)
 
     def compute(self) -> None:
         """Write the gradient of this step's batch anew, with the same dropout."""

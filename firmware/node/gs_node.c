@@ -516,13 +516,16 @@ gs_err_t gs_node_on_fragment(gs_node_t *node, const gs_frame_t *frame)
     const gs_config_t *config = &node->config;
     const uint32_t overhead = config->mtu - gs_wire_room(config->mtu, config->auth);
     uint8_t *const own_bytes = node->reassembly.bytes;
+    const size_t place_bytes = node->reassembly.place_bytes;
     gs_lender_of(node)->has_fragment = true;
     node->reassembly.bytes = NULL;
+    node->reassembly.place_bytes = SIZE_MAX; /* Nothing is copied, so a draft's message may have any length. */
     /* With slices, and in a frugal node, `lending` means that the frame holds a whole message. */
     node->lending = frame->fragments == 1 || !(gs_config_has_slices(config) || gs_config_is_frugal(config));
     const gs_err_t err = accept_frame(node, frame, 1, frame->len + overhead);
     gs_lender_of(node)->has_fragment = false;
     node->reassembly.bytes = own_bytes;
+    node->reassembly.place_bytes = place_bytes;
     node->lending = false;
     node->is_small = false;
     return err;

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
 _EVERYBODY_MESSAGES: Final = 20  # senders in a round, where each node picks its receivers among all others
 _PLACES_MAX: Final = 65535
-_DRAFT_HEADER_BYTES: Final = 1024  # for the shapes and scales of a draft's arrays
 
 
 def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
@@ -48,8 +47,8 @@ def plan_of(experiment: Setup, name: str, peers_max: int) -> Plan:
 
 def array_limits(experiment: Setup, plan: Plan) -> Limits | None:
     """Return what a message of the policy's own arrays may hold; None if all its messages are of the model."""
-    if plan.draft_values:
-        return Limits(min(4 * plan.draft_values + _DRAFT_HEADER_BYTES, longest_message_bytes(experiment.link)))
+    if plan.sends_anything:  # Such messages stay with their senders. This length only makes nodes join fragments.
+        return Limits(experiment.link.mtu_bytes)
     return Limits.of(plan.arrays, experiment.policy.bits) if plan.arrays else None
 
 

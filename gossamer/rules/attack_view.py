@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
 from collections.abc import Callable, Sequence, Set
+from copy import deepcopy
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Self
 
 import numpy as np
 
+from gossamer.rules.draft_messages import decode
+from gossamer.rules.nested import has_numbers, is_tensor, leaves, mapped
 from gossamer.spec.array_message import Array, Encoded
 from gossamer.spec.constants import SERVER
 from gossamer.spec.nn import F32, I64, Bool
 from gossamer.spec.plan import Peers, Plan
 
-type Arrays = Any  # A message: one array, or a tuple of them.
+type Arrays = Any  # A message: one array, a tuple of them, or whatever a draft packs.
 
 
 @dataclass(frozen=True)
@@ -26,12 +30,19 @@ class Content:
     arrays: Arrays
     covered: Bool | None  # The coordinates of the model that it carries; None for a class's own arrays.
     encoded: Encoded | None = None  # Those arrays as a message, if they are forged.
+    is_of_draft: bool = False  # Whether it is written with its types and its nesting.
 
     @classmethod
     def of_arrays(cls, field: float, arrays: Sequence[Array]) -> Self:
         """Return the content of a message of a class's own arrays."""
         each = tuple(array[()] for array in arrays)
         return cls(float(field), each if len(each) > 1 else each[0], None)
+
+    @classmethod
+    def of_draft(cls, payload: bytes) -> Self:
+        """Return the content of a message that a draft's `Encoder` has written."""
+        field, message, is_model = decode(payload)
+        return cls(field, message, np.ones(len(message), np.bool_) if is_model else None, is_of_draft=True)
 
 
 @dataclass(frozen=True)
@@ -81,35 +92,29 @@ class Observed:
         """Return decoded messages along a first axis. The last stack of all nodes and that of a victim are kept."""
         key = tuple(map(id, messages))
         if not messages or self._stacks.get(is_of_all, (None,))[0] != key:
-            if isinstance(like, tuple):
-                stack = tuple(_stacked([one[at] for one in messages], own) for at, own in enumerate(like))
+            each, first = list(map(leaves, messages)), messages[0] if messages else like
+            if any(one.keys() != each[0].keys() for one in each):
+                stack = deepcopy(messages)
             else:
-                stack = _stacked(messages, like)
+                stack = mapped(first, lambda path, own: _stacked([one[path] for one in each], own))
             self._stacks[is_of_all] = key, stack
         return self._stacks[is_of_all][1]
 
 
 def _stacked(arrays: list[Any], like: Any) -> Any:
-    if len({one.shape for one in arrays}) > 1:
-        return [one.copy() for one in arrays]
-    stack = np.array(arrays) if arrays else np.empty((0, *like.shape), like.dtype)
+    if not all(map(has_numbers, [like, *arrays])) or len({(np.shape(one), is_tensor(one)) for one in arrays}) > 1:
+        return deepcopy(arrays)
+    if is_tensor(like):
+        return sys.modules["torch"].stack(arrays) if arrays else like.new_empty((0, *like.shape))
+    stack = np.array(arrays) if arrays else np.empty((0, *np.shape(like)), np.asarray(like).dtype)
     stack.flags.writeable = False
     return stack
-
-
-def each_array(message: Arrays) -> tuple[Any, ...]:
-    """Return a message's arrays as a tuple, even if it has only one."""
-    return message if isinstance(message, tuple) else (message,)
-
-
-def _copied(message: Arrays) -> Arrays:
-    return tuple(one.copy() for one in message) if isinstance(message, tuple) else message.copy()
 
 
 class AttackView:
     """What an attack knows about one message from a Byzantine node to an honest node.
 
-    A message is a vector [P], or the arrays that the rules packed. If it carries only some coordinates, the others hold
+    A message is a vector [P], or whatever the rules packed. If it carries only some coordinates, the others hold
     the sender's weights, or zeros if the policy sends something else than weights.
     """
 
@@ -146,7 +151,7 @@ class AttackView:
     @cached_property
     def message(self) -> Arrays:
         """What the sender would have sent if it were honest."""
-        return _copied(self._true.arrays)
+        return deepcopy(self._true.arrays)
 
     @property
     def covered(self) -> Bool | None:
@@ -157,7 +162,7 @@ class AttackView:
     def own(self) -> Arrays | None:
         """The victim's own message. It is None for the server, and if a victim sends none of its class's arrays."""
         if (rows := self._observed.to_first_receiver.get(self.victim)) is not None:
-            return _copied(self._observed.content(self._at_position(rows)).arrays)
+            return deepcopy(self._observed.content(self._at_position(rows)).arrays)
         if self.victim == SERVER or self._true.covered is None:
             return None
         return self._observed.traffic.gaps(self.victim)
@@ -176,7 +181,8 @@ class AttackView:
     def heard(self) -> Arrays:
         """The messages of `heard_from` before any loss, [h, P], read-only.
 
-        For messages of several arrays, it is a tuple with each array stacked, or listed if its shapes differ.
+        For messages of several arrays, it has their nesting, with each array stacked, or listed if its shapes differ.
+        If a draft's messages differ in their keys or lengths, it is the list of them.
         """
         return self._observed.stacked(self._messages(is_of_all=False), self._true.arrays, is_of_all=False)
 

@@ -12,14 +12,15 @@ The victim takes the place of the server in the first two papers, so its honest 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from statistics import NormalDist
 from typing import Final
 
 import numpy as np
 
 from gossamer.errors import RunError
-from gossamer.rules.attack_view import Arrays, AttackView, each_array
+from gossamer.rules.attack_view import Arrays, AttackView
+from gossamer.rules.nested import Path, as_array, leaves, mapped, name_of
 from gossamer.spec.array_message import Array, is_falsifiable
 from gossamer.spec.nn import F32
 
@@ -88,33 +89,40 @@ def _forged(view: AttackView, key: object, forge: Callable[[list[F32], F32 | Non
     If the victim hears fewer than `fewest` honest nodes, all honest nodes count. Liars with the same `key` send the
     same model, which is computed once.
     """
-    true = each_array(view.message)
+    true = _arrays(view.message)
     key = key, view.victim, view.position, view.liar if view._true.covered is None else None
     if key not in view.shared:
-        messages = list(map(each_array, view._messages(is_of_all=len(view.heard_from) < fewest)))
-        own = None if view.own is None else each_array(view.own)
+        messages = list(map(_arrays, view._messages(is_of_all=len(view.heard_from) < fewest)))
+        own = None if view.own is None else _arrays(view.own)
         if unlike := _unlike(true, [*messages, own or true]):
             what = f"the shipped attacks combine the floats at each position of all messages, but {unlike}"
             raise RunError(what, "faults.attack", "write an attack of your own for these messages")
-        view.shared[key] = [
-            forge([message[at] for message in messages], own[at] if own else None)
+        view.shared[key] = {
+            path: forge([message[path] for message in messages], own[path] if own else None)
+            for path, array in true.items()
             if is_falsifiable(array) and len(messages) >= fewest
-            else None
-            for at, array in enumerate(true)
-        ]
-    arrays = tuple(one if false is None else false.copy() for one, false in zip(true, view.shared[key], strict=True))
-    return arrays if isinstance(view.message, tuple) else arrays[0]
+        }
+    forged = view.shared[key]
+    return mapped(view.message, lambda path, one: one if (false := forged.get(path)) is None else false.copy())
 
 
-def _unlike(true: Sequence[Array], others: list[Sequence[Array]]) -> str | None:
+def _arrays(message: Arrays) -> dict[Path, Array]:
+    """Return all values of a message as arrays, with floats as float32."""
+    arrays = {path: as_array(one) for path, one in leaves(message).items()}
+    return {path: one.astype(np.float32, copy=False) if is_falsifiable(one) else one for path, one in arrays.items()}
+
+
+def _unlike(true: dict[Path, Array], others: list[dict[Path, Array]]) -> str | None:
     """Say why a position may mean something else in each message."""
-    if not any(map(is_falsifiable, true)):
+    if not any(map(is_falsifiable, true.values())):
         return "these have no array of floats"
-    if any([one.shape for one in other] != [one.shape for one in true] for other in others):
+    if any(other.keys() != true.keys() for other in others):
+        return "their keys or lengths differ between senders"
+    if any(other[path].shape != array.shape for other in others for path, array in true.items()):
         return "their arrays differ in shape between senders"
-    for at, array in enumerate(true):
-        if array.ndim and not is_falsifiable(array) and any((other[at] != array).any() for other in others):
-            return f"their array {at}, which may hold indices, differs between senders"
+    for path, array in true.items():
+        if array.ndim and not is_falsifiable(array) and any((other[path] != array).any() for other in others):
+            return f"their {name_of(path)}, which may hold indices, differs between senders"
     return None
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, Final, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,6 +20,9 @@ from gossamer.spec import rng
 from gossamer.spec.array_message import Array, Encoded
 from gossamer.spec.constants import CANONICAL_NAN, LOCAL_STEPS_MAX, RULES_STEPS, RULES_STEPS_EACH
 from gossamer.spec.topology import source_at
+
+if TYPE_CHECKING:
+    from gossamer.rules.draft_messages import Encoder
 
 F32 = NDArray[np.float32]
 U32 = NDArray[np.uint32]
@@ -118,6 +121,7 @@ class State:
     # What the C form of the class puts into the gaps of every message; None if it has no such limit.
     has_zero_gaps: bool | None = field(default=None, kw_only=True)
     sends_arrays: bool = field(default=False, kw_only=True)  # whether a message can hold more than the model
+    encoder: Encoder | None = field(default=None, kw_only=True, compare=False, repr=False)  # of a draft's messages
     engine: Engine = field(init=False, compare=False, repr=False)
 
 
@@ -206,8 +210,8 @@ class Rules:
     def largest_part(self) -> int:
         """Return the maximum number of values in a message. Override it to size the node's buffers.
 
-        It runs as ordinary Python on the PC, and can read the options, `parameters` and `peers_max`. A translated class
-        that packs its own arrays with `pack` needs none, and a draft only if a message can exceed four models.
+        It runs as ordinary Python on the PC, and can read the options, `parameters` and `peers_max`. A class that packs
+        its own arrays with `pack` needs none.
         """
         return -(-int(self.parameters) // self._state.parts)
 
@@ -405,6 +409,9 @@ class Rules:
         for array, received in zip(arrays, encoded.arrays, strict=True):
             if array.dtype.kind == "f" and array.ndim:
                 array[...] = received
+        return self._pack_encoded(weight, encoded)
+
+    def _pack_encoded(self, weight: np.float32, encoded: Encoded) -> Any:
         return _hold(self._state, Packed(0, np.zeros(0, np.uint32), weight, encoded=encoded), is_empty=False)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> Any:

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gossamer.rules.author import Engine, Packed, Rules, State, begin_steps, settled
 from gossamer.rules.bindings import WITH_HOME, return_home
 from gossamer.rules.declare import Declared, Fields
+from gossamer.rules.draft_messages import Encoder
 from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.kept_fields import as_seen
 from gossamer.rules.layout import arrays, by_peers, count, has_places, metrics, singles
@@ -59,9 +60,9 @@ class Node:
                 if name in WITH_HOME:
                     self._state.homes[name] = value
 
-    def connect(self, engine: Engine, peer_ids: Sequence[int]) -> None:
-        """Set the node's peers, and the engine that processes samples and messages for its rules."""
-        self._state.engine, self._state.peer_ids = engine, peer_ids
+    def connect(self, engine: Engine, peer_ids: Sequence[int], encoder: Encoder | None = None) -> None:
+        """Set the node's peers, and what processes samples and messages for its rules. A draft needs an `encoder`."""
+        self._state.engine, self._state.peer_ids, self._state.encoder = engine, peer_ids, encoder
 
     def new_round(self) -> None:
         """Reset the state of the current round."""

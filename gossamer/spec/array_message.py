@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.spec import fmath, quant
-from gossamer.spec.constants import ARRAY_RANK_MAX, ARRAYS_HEADER_BYTES, WHOLE_HEADER_BYTES, Coding, Element
+from gossamer.spec.constants import ARRAYS_HEADER_BYTES, WHOLE_HEADER_BYTES, Coding, Element
 from gossamer.spec.errors import MalformedError
 from gossamer.spec.nn import ordered_sum
 
@@ -18,12 +18,11 @@ Array = NDArray[Any]
 
 DTYPES: Final[dict[int, Any]] = {Element.FLOAT: np.float32, Element.WHOLE: np.int64, Element.BOOL: np.bool_}
 _HEADER: Final = struct.Struct("<BBHf")
-_WHOLE: Final = struct.Struct("<qB")
+WHOLE_HEADER: Final = struct.Struct("<qB")
 _LIMITS: Final = struct.Struct("<II")
 _BOUND: Final = struct.Struct("<7Iqq")
-_BY_GAPS: Final = 0x80
-_SCALE_BYTES: Final = 4
-_COUNT_MAX: Final = 65535
+BY_GAPS: Final = 0x80
+SCALE_BYTES: Final = 4
 
 
 def element_of(array: Array) -> Element:
@@ -34,6 +33,11 @@ def element_of(array: Array) -> Element:
 def is_falsifiable(array: Array) -> bool:
     """Tell whether lies and the shipped attacks change an array: it holds floats, and is not a single number."""
     return array.dtype.kind == "f" and array.ndim > 0
+
+
+def array_bytes(rank: int, body_bytes: int) -> int:
+    """Return the bytes of an array in a message, with its element, rank, shape and length."""
+    return 2 + 4 * rank + 4 + body_bytes
 
 
 class Bound(NamedTuple):
@@ -61,14 +65,14 @@ class Bound(NamedTuple):
     def most_bytes(self, bits: int) -> int:
         """Return the bytes of the longest such array."""
         if self.element == Element.FLOAT:
-            body_bytes = _SCALE_BYTES + quant.packed_bytes(self.size, bits if self.rank else 32)
+            body_bytes = SCALE_BYTES + quant.packed_bytes(self.size, bits if self.rank else 32)
         else:
             body_bytes = WHOLE_HEADER_BYTES + quant.packed_bytes(self.size, (self.high - self.low).bit_length())
-        return 2 + 4 * self.rank + 4 + body_bytes
+        return array_bytes(self.rank, body_bytes)
 
 
 class Limits(NamedTuple):
-    """The block ARRAYS: the bytes of the longest message, and a bound for each array. Without bounds, any may come."""
+    """The block ARRAYS: the bytes of the longest message, and a bound for each array. A draft has no bounds."""
 
     most_bytes: int
     bounds: tuple[Bound, ...] = ()
@@ -80,11 +84,8 @@ class Limits(NamedTuple):
 
     def allows(self, arrays: Sequence[Array], payload_bytes: int) -> bool:
         """Tell whether a receiver has room for a message of these arrays."""
-        if payload_bytes > self.most_bytes or not 1 <= len(arrays) <= _COUNT_MAX:
-            return False
-        if not self.bounds:
-            return all(one.ndim <= ARRAY_RANK_MAX and one.size // 8 < self.most_bytes for one in arrays)
-        return len(arrays) == len(self.bounds) and all(map(Bound.allows, self.bounds, arrays, strict=True))
+        is_short = payload_bytes <= self.most_bytes
+        return is_short and len(arrays) == len(self.bounds) and all(map(Bound.allows, self.bounds, arrays, strict=True))
 
     def words(self) -> dict[str, int]:
         """Return the entries that stand for the block in an image's config."""
@@ -122,6 +123,7 @@ class Encoded(NamedTuple):
 
     payload: bytes
     arrays: tuple[Array, ...]
+    is_rejected: bool = False  # by the test of SPEC.md 6.8, if the encoder has made it
 
 
 def encode(field: np.float32, arrays: Sequence[Array], bits: int) -> Encoded:
@@ -154,24 +156,48 @@ def blank_arrays(payload: bytes) -> tuple[float, list[Array]]:
     return field, arrays
 
 
-def _whole_body(numbers: NDArray[np.int64]) -> bytes:
-    """Code each number's distance from the least, or if that is shorter the gaps between ascending numbers."""
+class WholeCoding(NamedTuple):
+    """Whole numbers as distances from the least, or as the gaps between ascending numbers."""
+
+    least: int
+    bits: int  # how many low bits of each are written as they are
+    numbers: NDArray[np.uint64]
+    high: NDArray[np.int64] | None  # the other bits of each gap, which are written in unary; None for distances
+
+    def header(self) -> bytes:
+        """Return what precedes the stream of bits."""
+        return WHOLE_HEADER.pack(self.least, self.bits if self.high is None else self.bits | BY_GAPS)
+
+    def low_bits(self) -> NDArray[np.uint8]:
+        """Return the low bits, [n, bits]."""
+        if self.bits == 1:  # numpy is slow with rows this short.
+            return self.numbers.astype(np.uint8)[:, None] & 1
+        octets = self.numbers.astype("<u8").view(np.uint8).reshape(-1, 8)
+        return np.unpackbits(octets, axis=1, count=self.bits, bitorder="little")
+
+
+def code_whole(numbers: NDArray[np.int64]) -> WholeCoding:
+    """Choose the shorter coding of a vector."""
     count = len(numbers)
-    low, high = (int(numbers.min()), int(numbers.max())) if count else (0, 0)
-    distances, bits = numbers.view(np.uint64) - np.uint64(low % 2**64), (high - low).bit_length()
+    least, greatest = (int(numbers.min()), int(numbers.max())) if count else (0, 0)
+    distances, bits = numbers.view(np.uint64) - np.uint64(least % 2**64), (greatest - least).bit_length()
     if count and (numbers[1:] >= numbers[:-1]).all():
         gaps, low_bits = np.diff(distances, prepend=np.uint64(0)), max(0, bits - count.bit_length())
-        lengths = (gaps >> np.uint64(low_bits)).astype(np.int64) + 1 + low_bits
-        if (ends := np.cumsum(lengths))[-1] < count * bits:
-            stream = np.ones(ends[-1], np.uint8)
-            stream[ends - low_bits - 1] = 0
-            stream[ends[:, None] - low_bits + np.arange(low_bits)] = _low_bits(gaps, low_bits)
-            return _WHOLE.pack(low, low_bits | _BY_GAPS) + np.packbits(stream, bitorder="little").tobytes()
-    return _WHOLE.pack(low, bits) + np.packbits(_low_bits(distances, bits), bitorder="little").tobytes()
+        high = (gaps >> np.uint64(low_bits)).astype(np.int64)
+        if high.sum() + count * (1 + low_bits) < count * bits:
+            return WholeCoding(least, low_bits, gaps, high)
+    return WholeCoding(least, bits, distances, None)
 
 
-def _low_bits(numbers: NDArray[np.uint64], bits: int) -> NDArray[np.uint8]:
-    return np.unpackbits(numbers.astype("<u8").view(np.uint8).reshape(-1, 8), axis=1, bitorder="little")[:, :bits]
+def _whole_body(numbers: NDArray[np.int64]) -> bytes:
+    coding = code_whole(numbers)
+    stream, bits = coding.low_bits(), coding.bits
+    if coding.high is not None:
+        ends = np.cumsum(coding.high + 1 + bits)
+        low, stream = stream, np.ones(ends[-1], np.uint8)
+        stream[ends - bits - 1] = 0
+        stream[ends[:, None] - bits + np.arange(bits)] = low
+    return coding.header() + np.packbits(stream, bitorder="little").tobytes()
 
 
 def is_rejected(field: np.float32, arrays: Sequence[Array], max_norm: np.float32) -> bool:

@@ -34,12 +34,18 @@ def lie(settings: Settings, number: int, plain: F32) -> F32:
     """Return what nodes quantize instead of `plain` [P, N] in round `number`."""
     nodes = np.nonzero(liars(settings))[0]
     told = plain.copy()
-    if settings.lie is Lie.FLIP:
-        told[:, nodes] = -settings.lie_factor * plain[:, nodes]
-    elif settings.lie is Lie.NOISE:
-        draws = rng.draws(settings.seed, Stream.LIE, number, nodes, np.arange(len(plain))[:, None])
-        told[:, nodes] = settings.lie_factor * (np.float32(2) * rng.unit(draws) - np.float32(1))
+    told[:, nodes] = falsified(settings, number, nodes, plain[:, nodes])
     return told
+
+
+def falsified(settings: Settings, number: int, nodes: I64, plain: F32, first: int = 0) -> F32:
+    """Return what n liars quantize instead of `plain` [C, n], which are the coordinates from `first` on."""
+    if settings.lie is Lie.FLIP:
+        return -settings.lie_factor * plain
+    if settings.lie is Lie.NOISE:
+        draws = rng.draws(settings.seed, Stream.LIE, number, nodes, first + np.arange(len(plain))[:, None])
+        return settings.lie_factor * (np.float32(2) * rng.unit(draws) - np.float32(1))
+    return plain
 
 
 @np.errstate(all="ignore")

@@ -308,7 +308,7 @@ class Mine(Rules):
                 assert self.message(m).shape == self.w.shape
                 continue
             *cubes, flags, least, small = self.message(m)
-            assert (flags.dtype, type(least), small.tolist()) == (bool, int, [3, 255])
+            assert (flags, type(least), small.dtype, small.tolist()) == ([True, False], int, np.uint8, [3, 255])
             self.w[:3] = len(cubes), cubes[-1][1, 2, 3], least == -(2**63)
 """
     assert run(tmp_path, text + AS_DRAFT, engine=engine).weights(0)[:3].tolist() in ([2, 23, 1], [4, 23, 1])
@@ -318,16 +318,13 @@ class Mine(Rules):
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize(
     ("packed", "words"),
-    [("np.ones(20000), 1", "largest_part"), ("np.array([np.nan]), 1", "NaN"), ("{'a': 1}, 1", "dict")],
+    [("np.array([np.nan]), 1", "NaN"), ("{'a': print}, 1", "builtin_function")],
 )
 def test_a_message_that_cannot_be_sent_stops_the_run_with_its_cause(packed, words, engine, tmp_path):
     text = f"\nclass Mine(Rules):\n    def share(self):\n        self.pack(1, {packed})\n        self.send(0)\n"
     text += "\n    def merge(self):\n        pass\n" + AS_DRAFT
     with pytest.raises(gs.GossamerError, match=words):
         run(tmp_path, text, engine=engine)
-    if words == "largest_part":
-        result = run(tmp_path, text + "\n    def largest_part(self):\n        return 20001\n", engine=engine)
-        assert result.metrics["messages_merged"].sum() == 16
 
 
 @pytest.mark.long(after=1)

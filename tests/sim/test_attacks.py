@@ -1,5 +1,7 @@
 """`faults.attack` in both engines: what an attack sees, what victims receive, and the published attacks in float64."""
 
+from contextlib import nullcontext
+
 import numpy as np
 import pytest
 from scipy.stats import norm
@@ -131,6 +133,32 @@ def test_silence_costs_no_bytes_and_a_forged_field_changes_the_weight(tmp_path):
     assert_close(trace.x[1], mixing @ trace.step(trace.x[0]))
     for name in "bytes_sent", "frames_sent":
         assert (trace.column(name) == honest.column(name) * [1, 1 / 4, 1, 1, 1, 1, 1, 1]).all()
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize("engine", ["native", "numpy"])
+@pytest.mark.parametrize(
+    ("body", "last", "words"),
+    [
+        (
+            "if not view.heard_from:\n        return None\n    -view.message",
+            0,
+            "mine.py:3: .* no `return` with a value",
+        ),
+        ("return view.message if view.round > 99 else None", -1, "mine.py:3: .* None in every call"),
+        ("return None if view.round else view.message", -1, None),
+        ("if view.round + 1 == ROUNDS:\n        return view.message", -1, None),
+    ],
+    ids=["no return", "never", "only first", "only last"],
+)
+def test_only_an_attack_that_never_returns_a_message_stops_the_run(body, last, words, engine, tmp_path):
+    tables = small("dpsgd", 32)
+    count, seen = tables["experiment"]["rounds"], tmp_path / "round"
+    body = f"    np.savetxt({str(seen)!r}, [view.round])\n    " + body.replace("ROUNDS", str(count))
+    job = prepare(tables | {"faults": {"liars": [0], "attack": own_attack(tmp_path, body)}}, tmp_path)
+    with pytest.raises(RunError, match=words) if words else nullcontext():
+        rows_of(job, engine, tmp_path)
+    assert np.loadtxt(seen) == range(count)[last]
 
 
 def test_the_server_is_a_victim(tmp_path):

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import dis
+from collections.abc import Callable, Mapping
 from copy import deepcopy
 from functools import partial
+from itertools import pairwise
+from types import FunctionType
 from typing import Any, Final
 
 import numpy as np
@@ -12,7 +15,9 @@ import numpy as np
 from gossamer.errors import RunError
 from gossamer.experiment.attack import load_attack
 from gossamer.job import Job
-from gossamer.rules.attack_view import AttackView, Content, Observed, Traffic, each_array
+from gossamer.rules.attack_view import AttackView, Content, Observed, Traffic
+from gossamer.rules.draft_messages import Encoder, MessageError
+from gossamer.rules.nested import Path, as_array, as_tensor, container_type, filled, has_numbers, is_tensor, name_of
 from gossamer.spec.array_message import Array, encode
 from gossamer.spec.constants import PolicyKind
 from gossamer.spec.nn import F32
@@ -35,6 +40,19 @@ class Attacker:
         self._sends_weights = experiment.policy.kind is not PolicyKind.CHOCO and not (
             program and "own values" in program.uses
         )
+        self.reads_draft = bool(program and program.obstacles)
+        self._can_return = _can_return(self._function.func)
+        self._was_called = self._has_returned = False
+
+    def end_round(self, number: int) -> None:
+        """Raise RunError if this was the last round, and no call of the attack has returned a message."""
+        if number + 1 == self._settings.rounds and self._was_called and not self._has_returned:
+            raise self._silence("has returned None in every call of the run")
+
+    def _silence(self, what: str) -> RunError:
+        file, line = definition(self._function)
+        fix = "return the forged message, or view.message for the true one, in at least one round"
+        return RunError(f"the attack {what}, so its victims never get a message from a liar", f"{file}:{line}", fix)
 
     def gaps(self, weights: Callable[[int], F32], node: int) -> F32:
         """Return a new array with what stands for the coordinates that a node does not send."""
@@ -61,10 +79,18 @@ class Attacker:
             if isinstance(error, RunError) and error.where == "faults.attack":  # A shipped attack has refused.
                 raise
             raise self._failure(view, f"failed with {in_words(error)}", error) from error
+        self._was_called = True
+        if result is None:
+            if not self._can_return:
+                raise self._silence("has no `return` with a value")
+            return None
+        self._has_returned = True
         try:
-            return None if result is None else self._checked(result, view.field, true)
+            return self._checked(result, view.field, true)
         except ValueError as error:
             raise self._failure(view, str(error)) from None
+        except MessageError as error:
+            raise self._failure(view, f"returned what cannot be sent: {error.what}") from None
 
     def _failure(self, view: AttackView, what: str, error: BaseException | None = None) -> RunError:
         file, line = definition(self._function)
@@ -80,16 +106,17 @@ class Attacker:
             raise ValueError(f"set the field to an array of shape {list(field.shape)}, not a number")
         if true.covered is not None:
             values = _floats(_numbers(result, "returned"))
-            if values.shape != true.arrays.shape:
+            if values.shape != true.covered.shape:
                 raise ValueError(f"returned the shape {list(values.shape)}, but the message has {[len(true.arrays)]}")
-            return Content(float(field), values, true.covered)
+            if not true.is_of_draft:
+                return Content(float(field), values, true.covered)
+        message = _like(result, true.arrays, ())
+        if true.is_of_draft:
+            encoded = Encoder(self._settings).forge(field[()], message, is_model=true.covered is not None)
+            return Content(float(field), message, None, encoded)
 
-        like = each_array(true.arrays)
-        if len(like) > 1 and not (isinstance(result, tuple | list) and len(result) == len(like)):
-            raise ValueError(f"did not return a tuple of {len(like)} arrays, as the message is")
-        given = result if len(like) > 1 else (result,)
-        arrays = [_array_like(*one) for one in zip(given, like, range(len(like)), strict=True)]
-        encoded = encode(np.float32(float(field)), arrays, self._settings.bits)
+        arrays = list(map(np.asarray, message if isinstance(message, tuple) else [message]))
+        encoded = encode(field[()], arrays, self._settings.bits)
         assert self._settings.rules is not None and self._settings.rules.arrays is not None
         if not self._settings.rules.arrays.allows(arrays, len(encoded.payload)):
             shapes = ", ".join(str(list(array.shape)) for array in arrays)
@@ -99,30 +126,64 @@ class Attacker:
         return Content(float(field), encoded.arrays, None, encoded)
 
 
-def _array_like(given: Any, true: Array, position: int) -> Array:
-    """Convert one array of a result to the type of the true one. Raises ValueError."""
-    array = _numbers(given, "returned")
-    if array.ndim != true.ndim:
-        raise ValueError(f"returned {array.ndim} dimensions for array {position}, but the message has {true.ndim}")
-    if true.dtype.kind == "f":
-        return _floats(array)
-    if not np.array_equal(converted := array.astype(true.dtype), array):
-        raise ValueError(f"returned values for array {position} that do not fit its type {true.dtype}")
-    return converted
+def _can_return(function: object) -> bool:
+    """Tell whether a call may give anything but None. Only the code of a plain function can show that it does not."""
+    if not isinstance(function, FunctionType):
+        return True
+    return any(
+        step.is_jump_target or (before.opname, before.argval) != ("LOAD_CONST", None)
+        for before, step in pairwise(dis.get_instructions(function))
+        if step.opname.startswith("RETURN_")
+    )
 
 
-def _floats(array: Array) -> F32:
+def _like(given: Any, true: Any, path: Path) -> Any:
+    """Convert a part of a result to the type that the true message has there. Raises ValueError.
+
+    A dict or a list may lack items, or have others, which stay as they are.
+    """
+    if (kind := container_type(true)) is None:
+        return _numbers_like(given, true, name_of(path)) if has_numbers(true) else given
+    where = f"for {name_of(path)}" if path else "as the message is"
+    if issubclass(kind, dict):
+        if not isinstance(given, Mapping):
+            raise ValueError(f"did not return a dict, {where}")
+        pairs = given.items()
+        return filled(kind, ((key, _like(one, true[key], (*path, key)) if key in true else one) for key, one in pairs))
+    if not isinstance(given, tuple | list) or (kind is not list and len(given) != len(true)):
+        raise ValueError(f"did not return {'a list' if kind is list else f'a tuple of {len(true)} arrays'}, {where}")
+    return filled(kind, (_like(one, true[at], (*path, at)) if at < len(true) else one for at, one in enumerate(given)))
+
+
+def _numbers_like(given: Any, true: Any, name: str) -> Any:
+    if type(true) is int and isinstance(given, int):  # It may have any size.
+        return int(given)
+    like = np.asarray(0) if type(true) is int else as_array(true)
+    array = _numbers(given, "returned", "biufc" if like.dtype.kind == "c" else "biuf")
+    if array.ndim != like.ndim:
+        raise ValueError(f"returned {array.ndim} dimensions for {name}, but the message has {like.ndim}")
+    converted = _floats(array, like.dtype) if like.dtype.kind in "fc" else array.astype(like.dtype)
+    if like.dtype.kind not in "fc" and not np.array_equal(converted, array):
+        raise ValueError(f"returned values for {name} that do not fit its type {like.dtype}")
+    if is_tensor(true):
+        return as_tensor(converted, true.dtype, true.device)
+    if isinstance(true, np.ndarray):
+        return converted
+    return converted[()] if isinstance(true, np.generic) else converted.item()
+
+
+def _floats(array: Array, dtype: Any = np.float32) -> Array:
     """Return a copy with infinity for NaN. Receivers reject both, but quantization defines only the former."""
-    values = array.astype(np.float32, order="C")
+    values = array.astype(dtype, order="C")
     np.copyto(values, np.inf, where=np.isnan(values))
     return values
 
 
-def _numbers(given: Any, verb: str) -> Array:
+def _numbers(given: Any, verb: str, kinds: str = "biuf") -> Array:
     try:
-        values = np.asarray(given)
-    except TypeError, ValueError, RuntimeError:  # Ragged lists, and tensors that need a gradient.
+        values = as_array(given)
+    except TypeError, ValueError, RuntimeError:  # Ragged lists, and sparse tensors.
         values = np.asarray(None)
-    if values.dtype.kind not in "biuf":
+    if values.dtype.kind not in kinds:
         raise ValueError(f"{verb} a value of type {type(given).__name__}, not numbers")
     return values

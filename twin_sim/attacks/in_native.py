@@ -23,13 +23,13 @@ class NativeAttack:
 
     def __init__(self, job: Job, nodes: NativeNodes) -> None:
         settings = Settings.from_words(job.config)
-        self._attacker = Attacker(job)
+        self.attacker = Attacker(job)
         self._nodes = nodes
         self._units = Units(settings.model, settings.unit if settings.policy is PolicyKind.GIST else Unit.PARAMETER)
 
     def forge(self, number: int) -> None:
         """Attack with the messages that were sent since the last turn. Raises RunError."""
-        nodes, attacker = self._nodes, self._attacker
+        nodes, attacker = self._nodes, self.attacker
         listed = nodes.outgoing()
         rows = np.flatnonzero(listed["type"] == MessageType.SEGMENT)
         src, dst, payload = (listed[name][rows].astype(np.int64) for name in ("src", "dst", "payload"))
@@ -37,6 +37,8 @@ class NativeAttack:
 
         def read(row: int) -> Content:
             if nodes.has_arrays(int(rows[row])):
+                if attacker.reads_draft:
+                    return Content.of_draft(nodes.payload(int(rows[row])))
                 return Content.of_arrays(*nodes.read_arrays(int(rows[row])))
             values = gaps(int(src[row]))
             field, covered = nodes.read(int(rows[row]), values)

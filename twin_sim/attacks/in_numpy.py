@@ -26,6 +26,8 @@ def attacked(attacker: Attacker, state: Round, policy: Policy, sent: Sent) -> Se
     def read(row: int) -> Content:
         column = sent.column[row]
         if packed and (encoded := packed[column].encoded) is not None:
+            if attacker.reads_draft:
+                return Content.of_draft(encoded.payload)
             return Content.of_arrays(parts.weight[column], encoded.arrays)
         covered = parts.part[:, column] == messages.part[row]
         values = np.where(covered, parts.values[:, column], attacker.gaps(weights, messages.src[row]))

@@ -119,7 +119,6 @@
 #define GS_SENSITIVITY_PERCENT_MAX 200u
 #define GS_ARRAYS_HEADER_BYTES 8u
 #define GS_WHOLE_HEADER_BYTES 9u
-#define GS_ARRAY_RANK_MAX 8u
 #define GS_ARRAY_BOUND_WORDS 11u
 #define GS_ARRAYS_BYTES_MAX 0x4000000u
 
@@ -863,7 +862,7 @@ enum {
     X(SCORED, 24, "the scored array holds NaN or infinity; if its training has diverged, lower the learning rate") \
     X(WHOLE, 20, "`pack` would send only the first of the `parts`; use pack_part, or remove `parts`") \
     X(GAPS, 21, "packs parts of both w and other arrays, so `message` cannot fill their gaps; use `read` instead") \
-    X(BOUND, 22, "the message is larger than planned; in a draft, let largest_part return its number of values") \
+    X(BOUND, 22, "the message is larger than planned") \
     X(ARRAYS, 23, "the message holds other arrays than one model; read it with `message`")
 
 #endif

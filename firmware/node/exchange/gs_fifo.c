@@ -212,12 +212,15 @@ static gs_err_t check_message(const gs_node_t *node, const uint8_t *payload, siz
     gs_walk_t walk;
     gs_run_t run;
     uint32_t count = 0;
+    if (len > node->place_bytes && !node->lending) {
+        return GS_ERR_MALFORMED;
+    }
     if (has_arrays(config, payload, len)) {
         *acceptable = node->lending && node->is_small;
         return *acceptable ? GS_OK : gs_array_message_check(config, payload, len, acceptable);
     }
     /* A class whose messages are never one model has no values. */
-    if (len > node->place_bytes || !node->facts.values || gs_segment_parse(node, payload, len, &segment)) {
+    if (!node->facts.values || gs_segment_parse(node, payload, len, &segment)) {
         return GS_ERR_MALFORMED;
     }
     const size_t values_bytes = len - GS_SEGMENT_HEADER_BYTES - segment.index_bytes;

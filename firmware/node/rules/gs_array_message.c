@@ -12,7 +12,7 @@
 /* The block ARRAYS begins with these two words, and a bound for each array follows. */
 typedef struct {
     uint32_t bytes;
-    uint32_t count; /* With 0, a message may have any arrays. */
+    uint32_t count; /* 0 for a draft, whose messages only Python reads. */
 } array_limits_t;
 
 typedef struct {
@@ -33,21 +33,18 @@ static const array_limits_t *array_limits(const gs_config_t *config)
 
 static const array_bound_t *array_bound(const array_limits_t *limits, uint32_t position)
 {
-    return limits->count ? (const array_bound_t *)(const void *)(limits + 1) + position : NULL;
+    return (const array_bound_t *)(const void *)(limits + 1) + position;
 }
 
 static bool allows_count(const array_limits_t *limits, uint32_t count)
 {
-    return limits && count > 0 && count <= UINT16_MAX && (limits->count == 0 || count == limits->count);
+    return limits && count <= UINT16_MAX && count == limits->count;
 }
 
 /* Whether the kind and the shape of an array are allowed. Equal whole numbers take no bits, so the size always has a limit. */
 static bool allows_array(const array_limits_t *limits, uint32_t position, const gs_sent_array_t *sent)
 {
     const array_bound_t *bound = array_bound(limits, position);
-    if (!bound) {
-        return sent->element <= GS_ELEMENT_BOOL && sent->rank <= GS_ARRAY_RANK_MAX && sent->size / 8 < limits->bytes;
-    }
     bool fits = sent->element == bound->element && sent->rank == bound->rank && sent->size <= bound->size;
     for (uint32_t axis = 0; fits && axis < gs_min_u32(sent->rank, 2); ++axis) {
         const uint32_t length = gs_load_u32(sent->shape + 4 * axis);
@@ -62,8 +59,7 @@ static gs_whole_span_t allowed_values(const array_limits_t *limits, uint32_t pos
     if (element == GS_ELEMENT_BOOL) {
         return (gs_whole_span_t){0, 1};
     }
-    return bound ? (gs_whole_span_t){gs_whole_load(bound->values[0]), gs_whole_load(bound->values[1])}
-                 : (gs_whole_span_t){INT64_MIN, INT64_MAX};
+    return (gs_whole_span_t){gs_whole_load(bound->values[0]), gs_whole_load(bound->values[1])};
 }
 
 /* --- the layout ------------------------------------------------------------------------------------------------- */
@@ -160,6 +156,10 @@ static bool is_acceptable_array(const gs_config_t *config, const gs_sent_array_t
 gs_err_t gs_array_message_check(const gs_config_t *config, const uint8_t *message, size_t len, bool *acceptable)
 {
     const array_limits_t *limits = array_limits(config);
+    if (limits && limits->count == 0 && len >= GS_ARRAYS_HEADER_BYTES) {
+        *acceptable = message[1]; /* A draft's encoder has made the test. */
+        return GS_OK;
+    }
     if (len < GS_ARRAYS_HEADER_BYTES || message[1] != config->bits || !allows_count(limits, gs_load_u16(message + 2)) ||
         len > limits->bytes) {
         return GS_ERR_MALFORMED;

@@ -133,11 +133,8 @@ float gs_rules_validate(gs_rules_node_t *node, const char *where);
    its sender. */
 float gs_rules_read(gs_rules_node_t *node, uint32_t message, float *out, uint32_t len, const char *where);
 uint32_t gs_rules_sender(gs_rules_node_t *node, uint32_t message, const char *where);
-/* In `merge`, for a class that packs arrays: the number of arrays in a waiting message; the kind of element of one,
-   GS_ELEMENT_..., its rank, and the length of an axis. A message of the model counts as one vector of floats. */
-uint32_t gs_rules_array_count(gs_rules_node_t *node, uint32_t message, const char *where);
-uint32_t gs_rules_array_element(gs_rules_node_t *node, uint32_t message, uint32_t position, const char *where);
-uint32_t gs_rules_array_rank(gs_rules_node_t *node, uint32_t message, uint32_t position, const char *where);
+/* In `merge`, for a class that packs arrays: the length of an axis of one array of a waiting message. A message of the model
+   counts as one vector of floats. */
 uint32_t gs_rules_array_length(gs_rules_node_t *node, uint32_t message, uint32_t position, uint32_t axis,
                                const char *where);
 /* Write that array to out[len], whose elements are stored as `type`. It takes a step for each element. */

@@ -195,4 +195,10 @@ static inline bool holds_model(gs_rules_node_t *view, uint32_t len, const char *
     return !view->failed_at;
 }
 
+/* Note that node->message holds a message of so many bytes, and return its number, or 0 if it is empty. */
+uint32_t gs_rules_note_packed(const gs_node_t *node, size_t bytes);
+
+/* Return the bytes of a waiting message if it holds arrays, and NULL if it holds coordinates of the model. */
+const uint8_t *gs_rules_waiting_arrays(const gs_node_t *node, uint32_t message, uint32_t *len);
+
 #endif

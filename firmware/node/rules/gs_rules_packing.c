@@ -3,7 +3,7 @@
 #include "gs_array_message.h"
 #include "gs_rules_internal.h"
 
-static uint32_t packed(const gs_node_t *node, size_t bytes)
+uint32_t gs_rules_note_packed(const gs_node_t *node, size_t bytes)
 {
     round_t *round = round_of(node);
     round->has_packed = true;
@@ -65,10 +65,10 @@ static uint32_t pack_weights(gs_rules_node_t *view, packed_part_t part, const ch
         return 0;
     }
     if (!part.ranked) {
-        return packed(node, gs_segment_encode_part(node, part.number, part.weight));
+        return gs_rules_note_packed(node, gs_segment_encode_part(node, part.number, part.weight));
     }
-    return packed(node,
-                  part.end > part.first ? gs_rank_encode(node, part.number, part.first, part.end, part.weight) : 0);
+    return gs_rules_note_packed(
+        node, part.end > part.first ? gs_rank_encode(node, part.number, part.first, part.end, part.weight) : 0);
 }
 
 /* The encoder reads node->w, and writes what a receiver will read to node->reference: for one part, `values` is both. */
@@ -138,5 +138,5 @@ uint32_t gs_rules_pack_arrays(gs_rules_node_t *view, float weight, const gs_rule
     if (!bytes) {
         gs_rules_fail(view, GS_RULES_FAULT_BOUND, where);
     }
-    return packed(node, bytes);
+    return gs_rules_note_packed(node, bytes);
 }

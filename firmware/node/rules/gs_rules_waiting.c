@@ -72,8 +72,7 @@ uint32_t gs_rules_sender(gs_rules_node_t *view, uint32_t message, const char *wh
     return is_message(view, message, where) ? place_of_sender(view->node, message) : 0;
 }
 
-/* Return the bytes of a waiting message if it holds arrays, and NULL if it holds coordinates of the model. */
-static const uint8_t *arrays_of(const gs_node_t *node, uint32_t message, uint32_t *len)
+const uint8_t *gs_rules_waiting_arrays(const gs_node_t *node, uint32_t message, uint32_t *len)
 {
     const uint8_t *bytes = gs_fifo_message(node, message, len);
     return !gs_config_has_slices(&node->config) && gs_array_message_is(bytes, *len) ? bytes : NULL;
@@ -85,7 +84,7 @@ float gs_rules_field(gs_rules_node_t *view, uint32_t message, const char *where)
         return 0.0f;
     }
     uint32_t len;
-    const uint8_t *arrays = arrays_of(view->node, message, &len);
+    const uint8_t *arrays = gs_rules_waiting_arrays(view->node, message, &len);
     if (arrays) {
         return gs_load_f32(arrays + 4);
     }
@@ -101,7 +100,7 @@ float gs_rules_arrived(gs_rules_node_t *view, uint32_t message, const char *wher
         return 0.0f;
     }
     uint32_t len;
-    if (arrays_of(node, message, &len)) {
+    if (gs_rules_waiting_arrays(node, message, &len)) {
         return 1.0f;
     }
     gs_reader_t reader;
@@ -124,7 +123,7 @@ float gs_rules_read(gs_rules_node_t *view, uint32_t message, float *out, uint32_
 {
     const gs_node_t *node = view->node;
     uint32_t bytes;
-    if (is_message(view, message, where) && arrays_of(node, message, &bytes)) {
+    if (is_message(view, message, where) && gs_rules_waiting_arrays(node, message, &bytes)) {
         gs_rules_fail(view, GS_RULES_FAULT_ARRAYS, where);
     }
     if (!holds_model(view, len, where) || !gs_rules_take(view, view->parameters, where)) {
@@ -172,7 +171,7 @@ static gs_sent_array_t waiting_array(gs_rules_node_t *view, uint32_t message, ui
         return sent;
     }
     uint32_t len;
-    const uint8_t *arrays = arrays_of(view->node, message, &len);
+    const uint8_t *arrays = gs_rules_waiting_arrays(view->node, message, &len);
     if (!arrays && position == 0) {
         const uint8_t *shape = (const uint8_t *)&view->parameters;
         sent = (gs_sent_array_t){.element = GS_ELEMENT_FLOAT, .rank = 1, .size = view->parameters, .shape = shape};
@@ -180,23 +179,6 @@ static gs_sent_array_t waiting_array(gs_rules_node_t *view, uint32_t message, ui
         gs_rules_fail(view, GS_RULES_FAULT_INDEX, where);
     }
     return sent;
-}
-
-uint32_t gs_rules_array_count(gs_rules_node_t *view, uint32_t message, const char *where)
-{
-    uint32_t len;
-    const uint8_t *arrays = is_message(view, message, where) ? arrays_of(view->node, message, &len) : NULL;
-    return arrays ? gs_load_u16(arrays + 2) : 1;
-}
-
-uint32_t gs_rules_array_element(gs_rules_node_t *view, uint32_t message, uint32_t position, const char *where)
-{
-    return waiting_array(view, message, position, where).element;
-}
-
-uint32_t gs_rules_array_rank(gs_rules_node_t *view, uint32_t message, uint32_t position, const char *where)
-{
-    return waiting_array(view, message, position, where).rank;
 }
 
 uint32_t gs_rules_array_length(gs_rules_node_t *view, uint32_t message, uint32_t position, uint32_t axis,

@@ -49,14 +49,16 @@ void gs_native_take_back(gs_native_t *native)
     native->outbox.payloads.len = 0;
 }
 
-void gs_native_send(gs_native_t *native, uint8_t type, uint16_t dst, const uint8_t *payload, size_t len,
+bool gs_native_send(gs_native_t *native, uint8_t type, uint16_t dst, const uint8_t *payload, size_t len,
                     gs_native_buffer_t *bench)
 {
     gs_node_t *node = &native->node;
     gs_native_use_bench(native, bench);
-    gs_lender_begin_message(node, (gs_lender_contents_t){0});
-    memcpy(node->message, payload, len);
+    if (!gs_native_write_message(native, payload, len)) {
+        return false;
+    }
     gs_node_send(node, type, dst, node->message, len);
+    return true;
 }
 
 void gs_native_send_values(gs_native_t *native, uint16_t dst, const gs_native_forgery_t *forgery,

@@ -138,6 +138,9 @@ static inline gs_frame_t gs_native_frame_of(const gs_node_t *sender, const gs_fr
     return frame;
 }
 
+/* Copy a message to node->message. Returns false if it is too long, which it never is where receivers borrow it. */
+bool gs_native_write_message(gs_native_t *native, const uint8_t *payload, size_t len);
+
 /* The callbacks of gs_lender_t. */
 void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *contents);
 void gs_native_defer_mean(gs_lender_t *lender, float own);

@@ -6,8 +6,8 @@
 /* The room for a message whose values are lent weights. It holds a header, but node->message must always fit an error. */
 #define HEADER_ROOM GS_ERROR_BYTES_MAX
 
-/* Point node->message at free room behind the outbox's payloads, and put the loan and its list ahead of it. */
-static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
+/* Point node->message at so many free bytes behind the outbox's payloads, and put the loan and its list ahead of it. */
+static void make_room(gs_native_t *native, size_t bytes, gs_loan_t loan, const uint32_t *list)
 {
     gs_native_buffer_t *payloads = &native->outbox.payloads;
     const size_t used = payloads->len;
@@ -16,7 +16,7 @@ static void make_room(gs_native_t *native, gs_loan_t loan, const uint32_t *list)
     /* The values of a SEGMENT without slices begin a cache line. */
     const size_t at = gs_native_whole_lines(list_at + list_bytes + sizeof(gs_loan_t) + GS_SEGMENT_HEADER_BYTES) -
                       GS_SEGMENT_HEADER_BYTES;
-    (void)gs_native_extend_or_die(payloads, at + (loan.weights ? HEADER_ROOM : native->node.message_bytes) - used);
+    (void)gs_native_extend_or_die(payloads, at + bytes - used);
     payloads->len = used; /* The room is taken only if the message is sent. */
     if (loan.listed) {
         memcpy(payloads->bytes + list_at, list, list_bytes);
@@ -38,8 +38,20 @@ void gs_native_begin_message(gs_lender_t *lender, const gs_lender_contents_t *co
             contents->float_count > 0 && gs_reader_is_small(&lender->node.config, &floats, contents->float_count);
         lender->lends_weights = loan.is_small && lender->spare;
         loan.weights = lender->lends_weights ? contents->floats : NULL;
-        make_room(native, loan, contents->list);
+        make_room(native, loan.weights ? HEADER_ROOM : lender->node.message_bytes, loan, contents->list);
     }
+}
+
+bool gs_native_write_message(gs_native_t *native, const uint8_t *payload, size_t len)
+{
+    gs_node_t *node = &native->node;
+    if (gs_node_is_lender(node) && node->port.send_message == gs_native_on_send_message) {
+        make_room(native, len > node->message_bytes ? len : node->message_bytes, (gs_loan_t){0}, NULL);
+    } else if (len > node->place_bytes) {
+        return false;
+    }
+    memcpy(node->message, payload, len);
+    return true;
 }
 
 /* Keep the message in node->message for the next turn. If it repeats the last one, they share their payload. */
@@ -60,7 +72,7 @@ static void put_out(gs_native_t *native, const gs_frame_t *first)
     } else {
         uint8_t *const encoded = node->message;
         if (GS_LANES == 1) { /* The core is then the chip's, which does not ask for room. */
-            make_room(native, (gs_loan_t){0}, NULL);
+            make_room(native, node->message_bytes, (gs_loan_t){0}, NULL);
             memcpy(node->message, encoded, first->len);
         }
         message.at = (size_t)(node->message - outbox->payloads.bytes);

@@ -8,20 +8,21 @@ list or a dict, where training does not change it and where it outlives the engi
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from gossamer.errors import GossamerError
-from gossamer.rules.author import F32, Rules
+from gossamer.rules.author import F32, Rules, settled
+from gossamer.rules.draft_messages import decode
 from gossamer.rules.drafts.usage import HOOKS
-from gossamer.rules.errors import NOTHING_TO_FALSIFY, RulesFaultError
+from gossamer.rules.errors import RulesFaultError
+from gossamer.rules.nested import as_array, container_type, is_tensor
 from gossamer.rules.reading.messages import FIELD_FIRST, HOW_TO_READ
 from gossamer.rules.table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
-from gossamer.spec.array_message import DTYPES, element_of, is_falsifiable
 
 if TYPE_CHECKING:
     from gossamer.rules.drafts.lent_module import LentModule
@@ -122,6 +123,8 @@ class Access:
 
     def is_read_only(self, values: object) -> bool:
         """Tell whether an array is a view of one of the node's that the draft may not change."""
+        if is_tensor(values) and cast("Any", values).is_cpu:
+            values = as_array(values)
         fixed = (array for name, array in self.arrays.items() if name not in WRITABLE)
         return isinstance(values, np.ndarray) and any(np.may_share_memory(values, array) for array in fixed)
 
@@ -155,13 +158,8 @@ def _as_floats(values: ArrayLike) -> Iterator[F32]:
     """Yield a vector that the core can read and write, and keep what it writes."""
     floats = np.require(values, np.float32, ["C", "W", "E"])
     yield floats.reshape(-1)
-    if floats is not values:
-        _keep_floats(values, floats)
-
-
-def _keep_floats(original: object, written: NDArray[Any]) -> None:
-    if isinstance(original, np.ndarray) and original.flags.writeable and original.dtype.kind == "f":
-        original[...] = written
+    if floats is not values and isinstance(values, np.ndarray) and values.flags.writeable and values.dtype.kind == "f":
+        values[...] = floats
 
 
 def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, has_gaps: bool = False) -> int:
@@ -173,43 +171,35 @@ def _pack(access: Access, verb: str, *arguments: Any, values: ArrayLike | None, 
     if values is None:
         return int(pack(*numbers, np.float32(field)))
     access.require("own values")
+    _check_width(access, values)
+    values = as_array(values)
     with _as_floats(np.array(values) if access.is_read_only(values) else values) as floats:
         return int(pack(*numbers, np.float32(field), floats))
 
 
-def _pack_arrays(access: Access, field: Any, given: Sequence[Any]) -> int:
-    pack = access.verb("pack")
-    access.write_back("w")
-    arrays = [_to_send(np.array(one) if access.is_read_only(one) else one) for one in given]
-    number = int(pack(np.float32(field), *arrays))
-    for original, sent in zip(given, arrays, strict=True):
-        if sent is not original and sent.ndim and not access.is_read_only(original):
-            _keep_floats(original, sent)
-    return number
+def _check_width(access: Access, values: Any) -> None:
+    """Refuse coordinates of the model that would cost more bits than their type has."""
+    assert access.core._state.encoder is not None
+    bits, own_bits = access.core._state.encoder.settings.bits, 8 * getattr(values, "itemsize", 8)
+    if own_bits < bits:
+        what = f"packs {values.dtype}, but the class reads only models, which are sent with policy.bits = {bits}"
+        raise InterfaceError(what, None, f"lower policy.bits to {own_bits}, or {HOW_TO_READ}")
 
 
-def check_falsifiable(arrays: Sequence[NDArray[Any]]) -> None:
-    """Raise InterfaceError if `faults.lie` would leave a message true. Only a run shows what a draft packs."""
-    if not any(map(is_falsifiable, arrays)):
-        what, fix = NOTHING_TO_FALSIFY
-        raise InterfaceError(what, "faults.lie", fix)
+def _pack_anything(access: Access, field: Any, message: Any) -> int:
+    """Pack a message of the class's own. The core sends it as a model if it is one, and otherwise as bytes."""
+    core = access.core
+    if isinstance(message, np.ndarray) and message.dtype == np.float32 and message.shape == (core.parameters,):
+        return _pack(access, "pack", field, values=message)
+    access.require("pack")
+    assert core._state.encoder is not None
+    weight = settled(field)
+    return int(core._pack_encoded(weight, core._state.encoder.pack(weight, message, access.is_read_only)))
 
 
-def _to_send(value: Any) -> NDArray[Any]:
-    """Return an array with the type in which it travels."""
-    array = np.asarray(value)
-    if array.dtype.kind not in "biuf" or (array.dtype.kind == "u" and array.max(initial=0) >= 2**63):
-        what = f"a message holds real numbers of up to 64 bits, and not {type(value).__name__} of {array.dtype}"
-        raise InterfaceError(what, None, "pack each array as an argument of its own")
-    with np.errstate(over="ignore"):  # The core refuses what is no longer finite.
-        return np.require(array, DTYPES[element_of(array)], ["C", "W", "E"])
-
-
-def _as_received(value: Any) -> Any:
-    """Return whole numbers and booleans in Python's own types."""
-    if isinstance(value, tuple):
-        return tuple(map(_as_received, value))
-    return value.item() if isinstance(value, np.integer | np.bool_) else value
+def _as_sent(received: NDArray[Any]) -> Any:
+    """Undo `_pack_anything`."""
+    return decode(received).message if received.dtype == np.uint8 else received
 
 
 class Interface(Rules):
@@ -316,9 +306,9 @@ class Interface(Rules):
         if len(access.gaps) > 1:
             raise RulesFaultError("GAPS")
         if (index := _whole(message, "MESSAGE")) in access.decoded:
-            return _as_received(access.decoded.pop(index))
+            return _as_sent(access.decoded.pop(index))
         if access.core._state.sends_arrays:
-            return _as_received(access.core.message(index))
+            return _as_sent(access.core.message(index))
         access.write_back("w")
         values = np.zeros_like(access.core.w) if True in access.gaps else access.core.w.copy()
         access.core.read(index, values)
@@ -345,13 +335,13 @@ class Interface(Rules):
 
     def pack(self, weight: Any, *arrays: Any) -> int:
         access = access_of(self)
-        if np.size(weight) != 1:
-            raise InterfaceError("the first argument of `pack` is an array", None, FIELD_FIRST)
+        if container_type(weight) or (field := as_array(weight)).size != 1:
+            raise InterfaceError("the first argument of `pack` is not a number", None, FIELD_FIRST)
         if arrays and access.core._state.sends_arrays:
-            return _pack_arrays(access, weight, arrays)
-        if len(arrays) > 1:
+            return _pack_anything(access, field.item(), arrays if len(arrays) > 1 else arrays[0])
+        if len(arrays) > 1 or (arrays and isinstance(arrays[0], Mapping)):
             raise InterfaceError("packs several arrays, but the class reads only models", None, HOW_TO_READ)
-        return _pack(access, "pack", weight, values=arrays[0] if arrays else None)
+        return _pack(access, "pack", field.item(), values=arrays[0] if arrays else None)
 
     def pack_part(self, part: Any, weight: Any, values: F32 | None = None) -> int:
         access = access_of(self)

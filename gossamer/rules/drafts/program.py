@@ -37,9 +37,6 @@ from gossamer.spec.constants import RULES_FAULTS
 from gossamer.util.code_copy import USER_CODE_LOCK, CodeCopy
 
 _UNLIMITED: Final = 2**62  # steps
-# The text of a draft does not bound its arrays, so a message has room for four models, and more for small ones.
-_MODELS_PER_MESSAGE: Final = 4
-_LEAST_VALUES: Final = 16_384
 _DRAFTS: Final[dict[tuple[Path, str, int, CodeCopy | None], Draft]] = {}
 _FOLDERS: Final[set[str]] = set()  # that were put on the import path
 
@@ -121,8 +118,7 @@ class Draft(Program):
         """Return None, since the text does not show it."""
 
     def _with_arrays(self, plan: Plan, known: Mapping[str, int]) -> Plan:
-        values = max(plan.largest_part, _MODELS_PER_MESSAGE * known["parameters"], _LEAST_VALUES)
-        return replace(plan, largest_part=known["parameters"], draft_values=values)
+        return replace(plan, largest_part=known["parameters"], sends_anything=True)
 
     def anew(self) -> Self:
         """Return the class for another simulation, whose file runs again, so that its global variables start anew."""
