@@ -522,7 +522,7 @@ class Dialogue:
             self.dropped["stale"] += 1
         elif node not in self.gone:
             self._data_bytes[node] += wire_bytes(data)
-            if self._data_bytes[node] > self._flood_bytes:
+            if self._data_bytes[node] > self._flood_bytes and not self._is_in_process:  # A draft may send any size.
                 what = f"it floods its connection: more than {self._flood_bytes:,} bytes of data in a round"
                 self.lose(NodeLostError([node], what, f"node {node}, round {self.round}"))
                 return

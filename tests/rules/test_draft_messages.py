@@ -197,6 +197,8 @@ def test_free_running_nodes_carry_nested_messages_of_any_size(tmp_path):
     assert result.metrics["messages_merged"][-8:].sum() >= 4
     assert result.metrics["dropped_malformed"].sum() == result.metrics["dropped_reassembly"].sum() == 0
     assert result.metrics["bytes_sent"].max() > 2 * 15 * 18000
+    large = run(tmp_path, nested(500), experiment={"pace": "free", "rounds": 2}, link={"mtu_bytes": 60000})
+    assert large.metrics["bytes_sent"].max() > 2**24  # A node on a real line would be taken to flood it.
 
 
 @pytest.mark.long

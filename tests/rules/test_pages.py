@@ -11,13 +11,15 @@ from gossamer.rules import load
 from gossamer.rules.reading.library import NUMPY
 from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, FUNCTIONS, VERBS
 from tests.pages import read_until
+from tests.rules.small_runs import rule, simulate
 
 RULES = read_until("experiments/rules.md", "Built-in rules")
+OF_DRAFTS = RULES.partition("\n## Drafts")[2].partition("\n## ")[0]
 BLOCKS = [
     (page, block)
     for page in ("rules.md",)
     for block in re.findall(r"```python\n(.*?)```", RULES, re.DOTALL)
-    if "import" in block
+    if "import" in block and block not in OF_DRAFTS
 ]
 
 
@@ -28,6 +30,12 @@ def test_a_class_loads(page: str, block: str, tmp_path: Path) -> None:
     role = "schedule" if "see_loss" in block else "policy"
     name = re.findall(r"class (\w+)", block)[0]
     assert load(f"mine.py:{name}", tmp_path, role).entries
+
+
+@pytest.mark.long
+def test_the_draft_runs(tmp_path: Path) -> None:
+    (block,) = re.findall(r"```python\n(.*?)```", OF_DRAFTS, re.DOTALL)
+    assert simulate(rule(tmp_path, block, "HalfPrecision"), tmp_path / "run").metrics["messages_merged"].sum() == 32
 
 
 def test_the_tables_name_everything() -> None:
