@@ -44,7 +44,7 @@ CASES = {
     "an attack": {"policy": {"name": "dpsgd", "robust": "median"}, "faults": {"liars": 1, "attack": "alie"}},
     "free pace": {"experiment": {**BASE["experiment"], "pace": "free"}},
     "autoencoder": {"model": [64, 6, 64], "train": {**BASE["train"], "task": "autoencoder"}},
-    "divergence": {"train": {**BASE["train"], "lr": 3e38, "local_steps": 6}},
+    "divergence": {"train": {**BASE["train"], "weight_decay": 1e30}},
 }
 
 
