@@ -59,6 +59,7 @@ from gossamer.results.recorded import (
     METRICS,
     MODEL,
     RUN,
+    SAME_SAMPLES,
     STATE,
     WEIGHTS,
     WORKLOAD,
@@ -287,6 +288,11 @@ class Recorder:
     def note_target(self, name: str) -> None:
         """Keep the name of the number that a fleet answers with. Its recorded layers are padded (SPEC.md 16.18)."""
         self._info["target"] = name
+        self._save_info()
+
+    def note_same_samples(self) -> None:
+        """Note that the data still give the samples that the run began with, although their reading was corrected."""
+        self._info[SAME_SAMPLES] = REVISION
         self._save_info()
 
     def note_test_rows(self, which: str) -> None:

@@ -28,6 +28,7 @@ from gossamer.experiment import (
 from gossamer.experiment.defaults import defaults, filled
 from gossamer.experiment.experiment_file import without_fleet_weights
 from gossamer.experiment.idle.findings import value_of
+from gossamer.experiment.own_rules import have_same_class
 from gossamer.experiment.unstated import (
     NEW_DEFAULTS_REVISION,
     former_defaults,
@@ -64,6 +65,7 @@ EXPERIMENT, RUN, METRICS, EVENTS = "experiment.toml", "run.json", "metrics.jsonl
 LOCK, STATE, WEIGHTS = "lock", "state", "weights.npy"
 WORKLOAD: Final = "workload.json"
 MODEL: Final = "model.npz"
+SAME_SAMPLES: Final = "same_samples"  # in run.json: the last revision that has read the same samples from the data
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
@@ -501,6 +503,9 @@ def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
     chosen = [_compared(without(one.values(), unstated(one))) for one in experiments]
     keys = sorted(key for key in first.keys() | second.keys() if chosen[0].get(key) != chosen[1].get(key))
     pairs = {key: (first.get(key), second.get(key)) for key in keys}
+    for name, tag in TAGS.items():
+        if f"{name}.{tag}" in pairs and have_same_class(getattr(a, name), getattr(b, name), name):
+            del pairs[f"{name}.{tag}"]
     return {key: pair for key, pair in pairs.items() if pair[0] != pair[1] and not _are_copies(key, *pair)}
 
 
@@ -599,8 +604,9 @@ def is_current(folder: Path) -> bool:
 def corrections_of(run: Recorded) -> list[Correction]:
     """Return the corrections of later releases that affect a run."""
     has_stopped = run.is_finished and run.rounds < run.experiment.experiment.rounds
-    computed = Computed(run.experiment, run.info["place"], has_stopped)
-    return [] if run.of_fleet else corrections_since(revision_of(run.info), computed)
+    computed = Computed(run.experiment, run.info["place"], has_stopped, str(run.info["versions"].get("gossamer", "")))
+    found = [] if run.of_fleet else corrections_since(revision_of(run.info), computed)
+    return [one for one in found if not (one.only_samples and one.revision <= run.info.get(SAME_SAMPLES, 0))]
 
 
 def correction_warnings(run: Recorded) -> Iterator[str]:

@@ -4,7 +4,7 @@ A list of vectors is a matrix, unless it is *ragged*: its vectors may differ in 
 only taken one by one, sliced or concatenated (`arrays/ragged.py`). An axis *stretches* if the text shows that it may
 have length 1, which numpy broadcasts (`arrays/stretching.py`). So does a sum of no vectors, a number in Python.
 
-None of this is in the hashed tree. Both the lowering and the Python form ask for it by an expression's `id`.
+None of this is in the tree. Both the lowering and the Python form ask for it by an expression's `id`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Find the built-in methods and schedules, from which a rule file can inherit."""
+"""Find the built-in policies, methods and schedules, from which a rule file can inherit."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ from pathlib import Path
 from typing import Any, Final
 
 PACKAGES: Final = ("gossamer.rules.methods", "gossamer.rules.schedules")
+# These are single files. A copy stores them under these names, so none may be renamed.
+POLICIES: Final = tuple(f"gossamer.rules.{name}" for name in ("former_parents", "gist", "policies", "to_all"))
 
 
 def is_in_library(module: str) -> bool:
-    """Tell whether a module has the name of a file of built-in methods or schedules."""
-    return module.rpartition(".")[0] in PACKAGES
+    """Tell whether a module has the name of a file of built-in policies, methods or schedules."""
+    return module in POLICIES or module.rpartition(".")[0] in PACKAGES
 
 
 def installed_files(package: str) -> dict[str, Path]:

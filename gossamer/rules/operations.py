@@ -1,8 +1,5 @@
 """The part of the typed tree that describes whole arrays. `arrays` lowers it to the loops of `tree.py`.
 
-The tree is hashed as it was read, so the names and fields of these classes, and the operations that the reader chooses
-for a given text, must not change.
-
 An operation's name says what its operands and `detail` are:
 
 | name | operands | detail |

@@ -1,7 +1,6 @@
 """What rules are after reading: a small tree in which everything has a type.
 
-Two texts that differ in layout, comments or docstrings give equal trees, and the tree's `repr` is what is hashed: so a
-change of these classes' names or fields makes other hashes, and LANGUAGE_VERSION must rise.
+Two texts that differ only in layout, comments or docstrings give equal trees.
 """
 
 from __future__ import annotations
@@ -9,12 +8,11 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any
 
 # Types are names: "u32", "f32", "bool"; elements of arrays also "u16"; "none" for what gives nothing.
 # A "u32" is any whole number, which is signed; `whole` decides which of them need the type "i64" in C.
 # Only while reading there are "whole", literals that take the type beside them, and "?", what has been refused.
-LANGUAGE_VERSION: Final = 1
 
 
 @dataclass(eq=False, repr=False)
@@ -264,7 +262,7 @@ class Method(Piece):
     body: tuple[Piece, ...]
 
 
-# --- What only the lowering of arrays writes. It is not hashed, so it may change between releases. --------------------
+# --- What only the lowering of arrays writes --------------------------------------------------------------------------
 
 
 @dataclass(eq=False, repr=False)

@@ -16,18 +16,19 @@ from gossamer.runs.recovering import weights_in_state
 from gossamer.system import quoted
 
 
-def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place: str) -> None:
+def refuse_corrected(folder: Path, file: Path, overrides: tuple[str, ...], place: str) -> bool:
     """Raise RunError if a correction affects the run in a folder. Its rounds would mix both computations.
 
     The command in the error runs the experiment `file` with its `overrides`, and with the options `place`.
+    Return whether the run goes on only because its data still give the same samples.
     """
     if is_current(folder):
-        return
+        return False
     run = read_run(folder)
     if not (corrections := [one for one in corrections_of(run) if one.is_fault]):
-        return
+        return False
     if all(one.only_samples for one in corrections) and _has_same_samples(run):
-        return
+        return True
     what = f"cannot be resumed, because in the version that began it, {named(corrections)}"
     overrides = (*_repriced(file, overrides), *_enforcing_limits(run))
     if _provide_weights(run):

@@ -119,10 +119,11 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         asked = load(request.experiment, request.overrides)
         out = folder_to_resume(default_name(request, asked), asked)
     resumed = out if out is not None and request.resume and is_run(out) and not is_free(out) else None
+    has_same_samples = False
     if resumed is not None:
         from gossamer.runs.corrected import refuse_corrected
 
-        refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
+        has_same_samples = refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
     asked_engine = recorded_engine(resumed) if resumed is not None and request.engine == "auto" else request.engine
     job = prepare(request.experiment, request.overrides, watcher.warn, resumed, engine_at(request.on, asked_engine))
     for text in job.notes:
@@ -152,6 +153,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     placing = new_folder(default_name(request, experiment)) if out is None else nullcontext(out)
     with Stop(watcher.say) as stop, placing as folder:
         with ExitStack() as showing, start(folder, experiment, request.on, engine, request.is_reserved) as recorder:
+            if has_same_samples:
+                recorder.note_same_samples()
             if recorder.is_extended:
                 _carry_over(job, folder, request.on, watcher)
             if job.privacy is not None:

@@ -82,6 +82,17 @@ def _draft_copies(experiment: Experiment) -> dict[Path, CodeCopy]:
     return found
 
 
+def class_keys(experiment: Experiment) -> dict[str, str]:
+    """Return what stands for each section's rule class in a trial's digest. Its label does not, which may change."""
+    if not experiment.own_classes:
+        return {}
+    from gossamer.rules.program import trial_key
+
+    names = [name for name in TAGS if isinstance(getattr(experiment, name), OwnRules)]
+    keys = (trial_key(getattr(experiment, name).program) for name in names)
+    return {name: f"{cls}, rules {key}" for name, cls, key in zip(names, experiment.own_classes, keys, strict=True)}
+
+
 def draft_inputs(experiment: Experiment) -> bytes:
     """Return what stands for the modules and files of drafts in a trial's digest."""
     parts: list[str] = []

@@ -13,6 +13,7 @@ from typing import Any
 
 from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import (
+    TAGS,
     Experiment,
     as_toml,
     as_toml_line,
@@ -30,7 +31,7 @@ from gossamer.spec.metric import ACCURACY, Metric
 from gossamer.timing import STANDARD
 from gossamer.timing.tuned import CYCLE_TABLES
 from gossamer.trials.combinations import NAME_COLUMN, Options, combinations, options_line
-from gossamer.trials.copies import copy_files, draft_inputs, in_mirror, with_copied_code
+from gossamer.trials.copies import class_keys, copy_files, draft_inputs, in_mirror, with_copied_code
 from gossamer.trials.tables import FLEET_FIGURES, StudyFile, read_study_file
 from gossamer.trials.text import in_line
 from gossamer.util.code_copy import CodeCopy
@@ -134,6 +135,8 @@ class Trial:
             name: {key: value for key, value in options.items() if (name, key) not in _BITLESS}
             for name, options in copies.resolved().identity(kept).items()
         }
+        for name, key in class_keys(copies).items():
+            values[name][TAGS[name]] = key
         if self.experiment.model.weights is not None:  # Stored trials are named with this path.
             values["model"]["weights"] = _GIVEN_HASH.sub(r"\1", self.experiment.model.weights)
         cycles = CYCLE_TABLES[self.experiment.time.cycle_table_number]

@@ -1,7 +1,8 @@
-"""Run the files of drafts and attacks that name Gossamer's modules as releases up to 0.33.0 called them.
+"""Migrate the Python files that earlier releases stored, if they name modules or classes that Gossamer no longer has.
 
-Those releases wrote a notebook's code into run and study folders with imports such as `gossamer.rules._attack_view`,
-and with pickles that contain such names. A file's text is part of its hash, so only its syntax tree is changed.
+Releases up to 0.33.0 wrote a notebook's code into run and study folders with imports such as
+`gossamer.rules._attack_view`, and with pickles that contain such names. Up to 0.34.0, a rule class could inherit from
+the classes that `gossamer/rules/former_parents.py` restores. A file's text has a digest, so only its tree is changed.
 """
 
 from __future__ import annotations
@@ -15,6 +16,9 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final, override
 
+FORMER_PARENTS: Final = "gossamer.rules.former_parents"
+GIST: Final = "gossamer.rules.gist"
+
 # A module that is not listed here has at most lost its underscore.
 _MOVED: Final = {
     "gossamer._reader": "gossamer.results.reader",
@@ -23,20 +27,32 @@ _MOVED: Final = {
     "gossamer.rules._as_file": "gossamer.rules.class_files",
     "gossamer.rules.methods._names": "gossamer.rules.method_names",
     "gossamer.rules.methods._privacy": "gossamer.rules.method_privacy",
+    "gossamer.rules.rates": FORMER_PARENTS,
+    "gossamer.rules.released_gist": FORMER_PARENTS,
+}
+# These modules still exist. They count as moved only in a file that needs one of the names that they have lost.
+_LOST: Final = {
+    GIST: "GistRules NOT_PACKED draw_places is_drawn place segment_at sharpen sum_of_p",
+    "gossamer.rules.policies": (
+        "Gist BALANCED EQUAL PENDING UPDATE VERIFIED WEIGHT WITH_REPLACEMENT WITHOUT_REPLACEMENT"
+    ),
 }
 _PICKLED: Final = "pickle.loads(base64.b64decode("  # as `rules/drafts/as_file.py` writes a value
-_MAY_BE_FORMER: Final = re.compile("|".join([r"gossamer[\w.]*\._", *map(re.escape, (*_MOVED, _PICKLED))]))
+_MAY_BE_FORMER: Final = re.compile(
+    "|".join([r"gossamer[\w.]*\._|\b(gist|policies|rates|released_gist)\b", *map(re.escape, (*_MOVED, _PICKLED))])
+)
 _UNPICKLE: Final = f"__import__({__name__!r}, fromlist=['unpickle']).unpickle"
 
 
-def migrated(source: str | bytes, file: Path) -> str | bytes | ast.Module:
+def migrated(source: str | bytes, file: Path, *, has_former_gist: bool = False) -> str | bytes | ast.Module:
     """Return what to compile for a file: its source, or a tree with the same lines and the modules' present names.
 
+    With `has_former_gist`, `Gist` is that of 0.34.0 even if the file needs none of its lost names.
     Raises what `ast.parse` does.
     """
     if not _MAY_BE_FORMER.search(source if isinstance(source, str) else source.decode("latin-1")):
         return source
-    _migrate(tree := ast.parse(source, file))
+    _migrate(tree := ast.parse(source, file), has_former_gist)
     return tree
 
 
@@ -72,12 +88,30 @@ def _without_lost_underscore(module: str) -> str:
     return f"{package}.{name[1:]}"
 
 
-def _migrate(tree: ast.Module) -> None:
+def _needed_names(nodes: list[ast.AST]) -> set[str]:
+    """Return the names that a file imports, or expects of its parents: it uses or defines them, but not both."""
+    used = {n.attr for n in nodes if isinstance(n, ast.Attribute)}
+    used |= {n.id for n in nodes if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Load) and n.id[0].isupper()}
+    members = (n for cls in nodes if isinstance(cls, ast.ClassDef | ast.Module) for n in cls.body)
+    methods = {n.name for n in members if isinstance(n, ast.FunctionDef)}
+    assigned = (n for one in nodes if isinstance(one, ast.ClassDef) for n in one.body if not hasattr(n, "name"))
+    fields = {n.id for one in assigned for n in ast.walk(one) if isinstance(n, ast.Name)}
+    inherited = {n.attr for n in nodes if isinstance(n, ast.Attribute) and ast.unparse(n.value) == "super()"}
+    return ((used - fields) ^ methods) | inherited | {n.name for n in nodes if isinstance(n, ast.alias)}
+
+
+def _migrate(tree: ast.Module, has_former_gist: bool) -> None:
     """Rename the modules in imports and in the dotted names that use them, and let pickles be read by `unpickle`."""
     nodes = list(ast.walk(tree))
     imported = [alias.name for n in nodes if isinstance(n, ast.Import) for alias in n.names]
-    imported += [n.module for n in nodes if isinstance(n, ast.ImportFrom) and n.module and not n.level]
+    froms = [n for n in nodes if isinstance(n, ast.ImportFrom) and n.module and not n.level]
+    imported += [str(n.module) for n in froms]
+    imported += [f"{n.module}.{alias.name}" for n in froms if n.module == "gossamer.rules" for alias in n.names]
     moved = {former: name for former in imported if (name := present_name(former)) != former}
+    needed = _needed_names(nodes)
+    if has_former_gist and "Gist" in needed:
+        moved[GIST] = FORMER_PARENTS
+    moved |= {module: FORMER_PARENTS for module, lost in _LOST.items() if needed.intersection(lost.split())}
     for n in nodes:
         match n:
             case ast.Import(names=aliases):
@@ -85,6 +119,10 @@ def _migrate(tree: ast.Module) -> None:
                     alias.name = moved.get(alias.name, alias.name)
             case ast.ImportFrom(module=str(module)) if module in moved:
                 n.module = moved[module]
+            case ast.ImportFrom(module="gossamer.rules", names=aliases):
+                for alias in aliases:
+                    if moved.get(f"gossamer.rules.{alias.name}") == FORMER_PARENTS:
+                        alias.name, alias.asname = "former_parents", alias.asname or alias.name
             case ast.Attribute(value=ast.Attribute() as owner) if ast.unparse(owner) in moved:
                 n.value = _in_place_of(owner, moved[ast.unparse(owner)])
             case ast.Call(func=ast.Attribute(attr="loads"), keywords=[]) if ast.unparse(n).startswith(_PICKLED):

@@ -208,6 +208,22 @@ def test_weights_are_not_used_with_data_that_are_read_differently(task):
 
 
 @pytest.mark.long
+def test_a_resume_that_finds_the_same_samples_clears_the_warning():
+    x = np.random.default_rng(1).normal(size=(200, 2))
+    np.savetxt("a.csv", np.c_[x, x[:, 0] > 0], "%g", ",", header="a,b,label", comments="")
+    options = {"data.file": "a.csv", "data.features": ["a", "b"], "data.partition": "iid", "model.layers": [2, 2]}
+    old = aged(gs.run("tiny.toml", set=options, out="old", engine="numpy", show=False), 15)
+    assert "start a new run for correct results" in "".join(old.warnings)
+    text = (recorded := Path("old/experiment.toml")).read_text()
+    recorded.write_text(text.replace('["a", "b"]', '["b", "a"]'))  # This stands for samples that are read otherwise.
+    assert main(["run", str(recorded), "--out=old", "--resume"]) == 2
+    recorded.write_text(text)
+    assert "start a new run" in "".join(gs.load("old").warnings)
+    assert main(["run", str(recorded), "--out=old", "--resume", "--set=experiment.rounds=5"]) == 0
+    assert "start a new run" not in "".join(gs.load("old").warnings) + Path("old/report.html").read_text()
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(("revision", "cached", "note"), [(11, 3, None), (10, 2, "Wi-Fi"), (5, 1, "older firmware")])
 def test_a_study_repeats_the_trials_that_a_correction_affects(revision, cached, note, capsys):
     wifi = {"radio.kind": "wifi", "energy.battery_mah": 5, "time.cycle_table": 3}
@@ -267,6 +283,14 @@ def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, t
     ("body", "kind", "is_affected"),
     [
         ("self.w[0] = (self.node - 1) % self.nodes", "ring", True),
+        ("self.w[0] = self.round * 2654435761 % 7", "ring", True),
+        ("self.w[0] = ((np.arange(3, dtype=u32) - self.node) % 3).sum()", "ring", True),
+        (
+            "self.w[0] = self.node % (self.nodes - 1) + (self.round - 5) / 2 + self.w[1 : self.peers - 1][0]",
+            "ring",
+            False,
+        ),
+        ("self.w[0] = (self.round * 2654435761 & 255) + self.draw(self.node - 1) % 2", "ring", False),
         ("old = self.w; self.w = self.start; self.w += old", "ring", True),
         ("self.pack(-1.0)", "ring", True),
         ("self.w[0] = self.trust.sum()", "star", True),

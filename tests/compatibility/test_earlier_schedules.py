@@ -1,4 +1,4 @@
-"""A stored run keeps its meaning if its schedule has a `see_gradient` that no node called, or inherits from `Rate`."""
+"""A stored run opens if its schedule has a `see_gradient` that no node called, or inherits from `Rate`."""
 
 from __future__ import annotations
 
@@ -31,14 +31,19 @@ schedule = { policy = "halving.py:Halving" }
 
 
 @pytest.mark.long
-def test_its_run_repeats_without_the_method_and_a_new_run_calls_it(tmp_path, monkeypatch):
+@pytest.mark.parametrize(("release", "was_called"), [("1de418d1", False), ("88474c75", True)])
+def test_a_run_is_resumed_only_if_its_nodes_called_the_method(release, was_called, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     Path("halving.py").write_text(SCHEDULE)
     Path("halving.toml").write_text(EXPERIMENT)
-    run_released("1de418d1", "import gossamer as gs; gs.run('halving.toml', out='old', engine='numpy', show=False)")
-    assert main(["run", "old/experiment.toml", "--engine", "numpy", "--out", "again", "--equal-to", "old"]) == 0
+    run_released(release, "import gossamer as gs; gs.run('halving.toml', out='old', engine='numpy', show=False)")
+    assert main(["report", "old"]) == main(["codegen", "old", "--out", "model"]) == 0
     new = gs.run("halving.toml", out="new", engine="numpy", show=False)
-    assert not np.array_equal(new.weights(0), gs.load("old").weights(0))
+    assert np.array_equal(new.weights(0), gs.load("old").weights(0)) == was_called
+    assert main(["run", "halving.toml", "--set=experiment.rounds=3", "--out=old", "--resume"]) == (
+        0 if was_called else 2
+    )
+    assert ("no node called the see_gradient" in capsys.readouterr().err) != was_called
 
 
 @pytest.mark.long

@@ -14,6 +14,7 @@ from gossamer.cli import main
 from gossamer.fleet.folder.folder import FleetFolder
 from gossamer.fleet.replay.replay import replay
 from gossamer.record import read_run
+from gossamer.results.corrections import Computed, corrections_since, named
 from gossamer.rules import load
 from gossamer.rules.methods import METHODS, source_of
 from gossamer.spec.constants import Note
@@ -28,7 +29,7 @@ ROOT = Path(__file__).parents[2]
 SOURCES = {name: source_of(name) for name in METHODS}
 SOURCES["ranked_gist"] = f"{ROOT}/examples/rules/ranked_gist.py:RankedGist"
 
-# The hash; the bytes kept and of scratch; the steps of training, sharing and merging; the CRCs of a run in lockstep
+# The label; the bytes kept and of scratch; the steps of training, sharing and merging; the CRCs of a run in lockstep
 # and of a free one.
 RELEASED = {
     "push_sum": (0xC87D244B, (4, 4008), (138, 3, 210), (341896320, 601302049)),
@@ -118,10 +119,10 @@ def source_in_0_31(name, folder):
 
 
 @pytest.mark.parametrize("name", RELEASED)
-def test_a_released_text_keeps_its_hash_memory_and_steps(name, tmp_path):
-    """Released firmware takes an image with this hash only if the memory is equal, so it must not shrink either."""
+def test_a_released_text_keeps_its_memory_and_steps(name, tmp_path):
+    """Released firmware takes an image with its label only if the memory is equal, so it must not shrink either."""
     source = source_in_0_31(name, tmp_path)
-    assert (load(source).hash, memory_of(source), steps_of(name, source, tmp_path)) == RELEASED[name][:3]
+    assert (memory_of(source), steps_of(name, source, tmp_path)) == RELEASED[name][1:3]
 
 
 @pytest.mark.long
@@ -142,11 +143,23 @@ def test_a_rewritten_method_needs_no_more_memory(name):
     assert sum(memory_of(SOURCES[name])) <= sum(RELEASED[name][1])
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["push_sum", "relay_sum", "dispfl", "ranked_gist"])
+def test_a_released_text_is_not_taken_to_have_differed_from_python(name, tmp_path):
+    source, policy = source_in_0_31(name, tmp_path), {"hash": f"{RELEASED[name][0]:08x}"}
+    recorded = experiment(tmp_path, source, policy=policy, topology={"kind": "star"})
+    assert "differ from Python" not in named(corrections_since(14, Computed(recorded, "sim")))
+
+
 def test_a_changed_copy_has_a_hash_of_its_own(tmp_path):
     text = (ROOT / "gossamer/rules/methods/fedprox.py").read_text("utf-8")
     (tmp_path / "same.py").write_text(text)
     (tmp_path / "other.py").write_text(text.replace("self.gradient +=", "self.gradient -="))
-    assert load("same.py:FedProx", tmp_path).hash == RELEASED["fedprox"][0] != load("other.py:FedProx", tmp_path).hash
+    assert (
+        load("same.py:FedProx", tmp_path).hash
+        == load(SOURCES["fedprox"]).hash
+        != load("other.py:FedProx", tmp_path).hash
+    )
 
 
 @pytest.fixture
@@ -191,9 +204,10 @@ def test_a_stored_free_run_replays(stored):
 
 
 @pytest.mark.long
-def test_a_stored_study_repeats_only_the_trial_of_a_rewritten_method(stored, capfd):
-    assert main(["study", "study.toml", "--cache", "trials", "--out", "study"]) == 0
-    assert "2 runs, 1 of them cached" in capfd.readouterr().err
+def test_a_stored_study_repeats_its_trials_of_methods_once(stored, capfd):
+    for cached in 0, 2:
+        assert main(["study", "study.toml", "--cache", "trials", "--out", "study"]) == 0
+        assert ("2 runs, 2 of them cached" in capfd.readouterr().err) == bool(cached)
 
 
 @pytest.mark.long

@@ -87,7 +87,7 @@ def test_the_image_has_options_and_sizes(path: Path) -> None:
         ("schedule.milestones=[0.5]", "schedule.milestones: unknown key; allowed patience, factor, floor"),
         ('policy.name="no.py:One"', "policy.name: "),
         ('policy.name="patient.py:One"', "there is no class `One`; the file has Patient"),
-        ('policy.hash="00000000"', "the file has changed since; remove the key"),
+        ('policy.hash="00000001-00000001"', "the file has changed since; remove the key"),
         ("policy.name=rankedgist", "or a class of yours, FILE.py:CLASS"),
     ],
 )

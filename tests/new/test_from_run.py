@@ -151,7 +151,7 @@ def test_a_rule_takes_its_parent_and_its_values_to_the_project_and_the_fleets_fo
     )
     Path("some.py").write_text(policy)
     Path("slow.py").write_text(schedule)
-    hashes = run_on_table(policy={"name": "some.py:Some"}).experiment.policy.hash, load("slow.py:Slow").hash
+    hashes = run_on_table(policy={"name": "some.py:Some"}).experiment.policy.hash[:8], load("slow.py:Slow").hash
     new(capsys)
     Path("k.npy").rename("away.npy")
     assert main(["fleet", "build", "p/fleet.toml", "--out", "p/out"]) == 0

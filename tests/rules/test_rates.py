@@ -13,8 +13,8 @@ import pytest
 
 from gossamer.codegen._tools import built_in_rules
 from gossamer.rules import Rules, load
+from gossamer.rules.former_parents import Rate
 from gossamer.rules.many_rates import LearningRate
-from gossamer.rules.rates import Rate
 from gossamer.rules.schedules import adaloss
 from gossamer.rules.schedules.adaloss import AdaLoss
 from gossamer.rules.schedules.adastair import AdaStair
@@ -60,11 +60,6 @@ def test_the_kept_fields_have_the_order_of_released_checkpoints() -> None:
     programs = [load(schedule, role="schedule") for schedule in (AdaStair, AdaLoss, Cosine)]
     kept = [name for program in programs for name, field in program.read.fields.items() if field.home == "kept"]
     assert kept == ["stairs_done", "patience_index", "bad", "total", "count", "best", "ema"]
-
-
-def test_the_released_class_keeps_its_hash() -> None:
-    """Rule files that inherit from `Rate` are identified by a hash of its methods. This one is from release 0.10.2."""
-    assert load(Rate, role="schedule").hash == 0xFA1D10AC
 
 
 @pytest.mark.parametrize("reference", LossReference)

@@ -11,8 +11,6 @@ import pytest
 
 from gossamer.native.flags import NODE_FOLDERS
 from gossamer.rules import Program, c_source, load
-from gossamer.rules.gist import Gist
-from gossamer.rules.many_policies import read_policy
 from tests.rules.native import WARNINGS, Native
 
 EXPLAINED = '''
@@ -102,11 +100,6 @@ def test_the_c_is_the_same_after_the_class_ran_as_python(tmp_path: Path) -> None
 
 def test_names_and_comments_do_not_change_the_hash(tmp_path: Path) -> None:
     assert program(tmp_path, EXPLAINED).hash == program(tmp_path, BARE).hash
-
-
-def test_gist_keeps_its_hash() -> None:
-    """Rule files that inherit from `Gist` are identified by a hash of its methods. This one is from release 0.10.2."""
-    assert Program(read_policy(Gist), "policy", "Gist", None).hash == 0xAB88C75A
 
 
 @pytest.mark.long

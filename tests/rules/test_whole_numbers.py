@@ -12,7 +12,6 @@ import pytest
 import gossamer as gs
 from gossamer.native import available
 from gossamer.rules import RulesError, RulesFaultError, load
-from gossamer.rules.checking.wrapping import may_have_wrapped
 from gossamer.spec.constants import RULES_FAULTS
 from tests.rules.native import Native
 from tests.rules.test_random_programs import C_FACTS, FACTS, memory, python_node
@@ -177,31 +176,6 @@ def test_whole_numbers_are_packed_as_floats_and_stay_as_they_are(tmp_path):
     node.connect(SimpleNamespace(received=lambda values, _: values / 2), [])
     node.call("share")
     assert (node.packed[0].values.tolist(), node.kept()["total"]) == ([1.0] * 3 + [-1.0] * 13, -10)
-
-
-def test_a_text_keeps_the_hash_that_it_had_without_signs(tmp_path):
-    body = """    SIGNS = np.array([1, -1, 0])
-    def merge(self):
-        best, gap = -1, self.round - 2
-        signs = np.arange(3) - gap + [1, -1, 0] + self.SIGNS
-        for i in range(1, self.peers, 2):
-            self.w[i] = abs(gap) / self.peers + gap + -self.round * best + signs[0] + (self.round + 1) / 2
-        self.w[0] = u32(self.round * 7 & 0xFF) + np.maximum(self.round - 1, 0)
-"""
-    assert written(tmp_path, body).hash == 0x70A403BB  # as 0.27.0 computed it
-
-
-@pytest.mark.parametrize(
-    ("value", "may"),
-    [
-        ("(self.node - 1) % self.nodes", True),
-        ("self.round * 2654435761 % 7", True),
-        ("self.node % (self.nodes - 1) + (self.round - 5) / 2 + self.w[1 : self.peers - 1][0]", False),
-        ("(self.round * 2654435761 & 255) + below(self.round * 2654435761, 5)", False),
-    ],
-)
-def test_a_text_shows_whether_it_may_have_wrapped(value, may, tmp_path):
-    assert may_have_wrapped(written(tmp_path, f"    def merge(self):\n        self.w[0] = {value}\n").read) == may
 
 
 @needs_compiler

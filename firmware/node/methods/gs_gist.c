@@ -39,7 +39,7 @@
 #include "../rules/gs_rules_math.h"
 #include "gs_rank.h"
 
-/* --- GistRules ---------------------------------------------------------------------------------------------------- */
+/* --- Gist --------------------------------------------------------------------------------------------------------- */
 /* Cut the model into segments by importance, and send the important ones more often.
 
    A unit is a group of parameters that is ranked and sent together, such as a kernel. By default, it is one parameter.

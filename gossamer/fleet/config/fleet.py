@@ -106,6 +106,7 @@ class Fleet:
     measured_file: str = ""  # The name that `fleet.trial.measured` gave; the option holds the contents.
     states_loss: bool = False  # `link.loss` is set, perhaps to 0.
     unstated: Unstated = field(default_factory=dict, compare=False)  # See defaults.py.
+    rules_label: int = field(default=0, compare=False)  # The word `rules_hash` of a folder with the same classes.
 
     @property
     def can_forget_others(self) -> bool:

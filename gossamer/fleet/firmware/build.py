@@ -87,8 +87,8 @@ def build_folder(
     """
     check_backbone(fleet)
     before, scaling = _read_if_fleet(out), None
-    if before is not None and (kept := with_built_rules(fleet, before)) is not fleet:
-        fleet = kept
+    asked, fleet = fleet, fleet if before is None else with_built_rules(fleet, before)
+    if (fleet.rule_file, fleet.schedule_file) != (asked.rule_file, asked.schedule_file):
         yield f"using the method's copy in {out}, which the boards run, although this version has rewritten it"
     is_measured = fleet.own.front.definition.scaling() is None and not fleet.own.ranges
     if (weights := fleet.rules.model.weights) is not None:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, Self
 
@@ -94,7 +94,7 @@ class FleetFolder:
             info = json.loads((path / _INFO).read_text("utf-8"))
             check_format(info["format"], FORMAT, path / _INFO)
             boards, overrides = int(info["boards"]), [str(text) for text in info["set"]]
-            known = dict(info.get("policy", {}))
+            known, of_schedule = dict(info.get("policy", {})), dict(info.get("schedule", {}))
             ids = tuple(map(int, info.get("ids", ())))
             if ids and len(ids) != boards:
                 raise ValueError(f"it has {len(ids)} ids for {boards} boards")
@@ -113,7 +113,8 @@ class FleetFolder:
         fleet = load_stored_fleet(path / FLEET_FILE, overrides, known)
         if info["format"] == 1 and fleet.rules.policy.bits != config["bits"]:
             fleet = load_stored_fleet(path / FLEET_FILE, [*overrides, f"policy.bits={config['bits']}"], known)
-        return cls(path, fleet, image, boards, ids)
+        rules = fleet.rules.model_copy(update={"schedule": fleet.rules.schedule.model_copy(update=of_schedule)})
+        return cls(path, replace(fleet, rules=rules, rules_label=int(config.get("rules_hash", 0))), image, boards, ids)
 
     def files(self) -> dict[str, bytes]:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
@@ -133,6 +134,7 @@ class FleetFolder:
             info["policy"] = policy.model_dump(exclude={"name", "fifo", *policy.unused()}, exclude_none=True)
         if (schedule_file := self.fleet.schedule_file) is not None:
             files[schedule_file.name] = complete_copy(self.fleet.rules.schedule, schedule_file)
+            info["schedule"] = self.fleet.rules.schedule.model_dump(include={"hash"})
         return {**files, _INFO: f"{json.dumps(info)}\n".encode()}
 
     def changed(self, overrides: Sequence[str]) -> Fleet:

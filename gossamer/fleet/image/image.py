@@ -126,6 +126,8 @@ def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None,
         0, fleet.own.keep, fleet.own.peers_max, FeatureType.U8, FEATURE_SCALE, FEATURE_OFFSET
     )
     config["rounds"] = 2**32 - 1  # Round numbers go on from burst to burst.
+    if fleet.rules_label:
+        config["rules_hash"] = fleet.rules_label
     if fleet.bursts and given.size:
         # Rehearsal computes its targets without dropout, so training with it would pull the weights away from them.
         # The word `model` still counts the file's rates, so that boards of earlier releases keep their weights.

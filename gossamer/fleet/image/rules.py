@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from gossamer.errors import RunError
+from gossamer.experiment.own_rules import TAGS, unedited
 from gossamer.fleet.config.fleet import Fleet
 from gossamer.native import rules_file
 from gossamer.spec.image import parse_image
@@ -17,10 +18,13 @@ def rules_text(fleet: Fleet, image: bytes) -> str | None:
         return None
     from gossamer.rules import c_source, rules_hash  # here, because most fleets have no rule file
 
-    if rules_hash(*programs) != parse_image(image).config.get("rules_hash"):
+    label = fleet.rules_label or rules_hash(*programs)
+    names = [name for name, program in zip(TAGS, programs, strict=True) if program]
+    is_unedited = all(unedited(getattr(fleet.rules, name), name) for name in names)
+    if not is_unedited or label != parse_image(image).config.get("rules_hash"):
         files = " or ".join(str(file) for file in (fleet.rule_file, fleet.schedule_file) if file)
         raise RunError("has changed since the image was built", files, "restore it, or build again")
-    return c_source(*programs, marks_lines=True)
+    return c_source(*programs, marks_lines=True, label=label)
 
 
 def rules_sources(fleet: Fleet, image: bytes) -> tuple[Path, ...]:

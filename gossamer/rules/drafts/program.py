@@ -24,9 +24,10 @@ from gossamer.rules.drafts.runner import Runner, metric_type
 from gossamer.rules.drafts.siblings import sibling_names, sibling_texts
 from gossamer.rules.drafts.usage import usage_of
 from gossamer.rules.errors import RulesError, RulesProblem, Source
+from gossamer.rules.identity import Label, hash_of
 from gossamer.rules.layout import needs_of
 from gossamer.rules.node import Node
-from gossamer.rules.program import Option, Plan, Program, Role, hash_of, load_with
+from gossamer.rules.program import Option, Plan, Program, Role, load_with
 from gossamer.rules.reading.classes import ReadClass
 from gossamer.rules.reading.file import class_of_run, read_text
 from gossamer.rules.reading.imported import noting_files, state_of
@@ -52,7 +53,8 @@ class Draft(Program):
     ) -> None:
         self.code, self._text, source = code or present_code(path, text), text, Source.of(path.name, text)
         with self.code.imported(anew=True):
-            self._hash = draft_hash(path, name, text)
+            self.meaning = draft_hash(path, name, text)  # Only its text shows what it does.
+            self._digests = [self.meaning]
             with noting_files() as self._opened:
                 cls = class_of_run(path, text, name)
             usage = usage_of(cls, {str(path): text})
@@ -93,11 +95,6 @@ class Draft(Program):
         return is_same and state_of(self._opened) == self._opened_state
 
     @cached_property
-    def hash(self) -> int:
-        """A nonzero 32-bit hash of the text of the file, and of the modules beside it that it imports."""
-        return self._hash
-
-    @cached_property
     def _blamed(self) -> dict[str, str]:
         changing = [name for name in self.declared.entries if "set w" in ENTRIES[name].may]
         changing = changing if self.role == "policy" else [name for name in changing if name == "see_gradient"]
@@ -126,11 +123,6 @@ class Draft(Program):
         vars(fresh).pop("_class", None)
         fresh._gaps = set()
         return fresh
-
-    def __copy__(self) -> Self:
-        twin = object.__new__(type(self))
-        vars(twin).update(vars(self))
-        return twin
 
     @cached_property
     def _class(self) -> type[Rules]:
@@ -224,33 +216,33 @@ def present_code(path: Path, text: str) -> CodeCopy:
 
 
 def load_or_draft(
-    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, code: CodeCopy | None = None
+    addition: str, source: str, folder: Path, role: Role, run: bool, label: Label, code: CodeCopy | None = None
 ) -> Program:
-    """Do what `load_with` does, but return a `Draft` for a class that is not translated, or was `recorded` as one.
+    """Do what `load_with` does, but return a `Draft` for a class that is not translated, or was recorded as one.
 
     A study's `code` stands for the file's contents.
     """
     with USER_CODE_LOCK:
-        return _load_or_draft(addition, source, folder, role, run, recorded, code)
+        return _load_or_draft(addition, source, folder, role, run, label, code)
 
 
 def _load_or_draft(
-    addition: str, source: str, folder: Path, role: Role, run: bool, recorded: int, code: CodeCopy | None
+    addition: str, source: str, folder: Path, role: Role, run: bool, label: Label, code: CodeCopy | None
 ) -> Program:
     file, _, name = source.rpartition(":")
     path = (folder / file).resolve()
     text = read_text(path, source) if code is None else code.text
     key = path, role, draft_hash(path, name, text), code
-    may_run, was_draft = run or is_trusted(path), recorded == key[2]
+    may_run, was_draft = run or is_trusted(path), label.hash == key[2]
     if was_draft and not may_run:
         what = f"{name} runs as ordinary Python, and rule files in a run's or fleet's folder are only read"
         raise RulesError([RulesProblem(path.name, 0, 0, 0, "", what, trusting(path))])
     if may_run:
         allow_imports(path, text)
-    if may_run and (known := _DRAFTS.get(key)) and (was_draft or not recorded) and (code or known.is_current()):
+    if may_run and (known := _DRAFTS.get(key)) and (was_draft or not label.hash) and (code or known.is_current()):
         return known
     try:
-        translated = load_with(addition, source, folder, role, run, recorded, text)
+        translated = load_with(addition, source, folder, role, run, label, text)
     except RulesError as refusal:
         if not may_run:
             raise
@@ -259,7 +251,7 @@ def _load_or_draft(
         except SyntaxError, ValueError, RecursionError, MemoryError:  # Python cannot read it either.
             raise refusal from None
         return _DRAFTS[key]
-    if may_run and translated.hash != recorded and (obstacles := list(left_out(translated.read))):
+    if may_run and (was_draft or translated.hash != label.hash) and (obstacles := list(left_out(translated.read))):
         _DRAFTS[key] = Draft(path, name, text, role, obstacles, code)
         return _DRAFTS[key]
     if was_draft:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import io
 import sys
 import tokenize
@@ -26,7 +27,7 @@ from gossamer.rules.reading.lookup import NOTHING
 from gossamer.rules.reading.stored import BEGIN, OWN, Stored, split_off
 from gossamer.rules.reading.values import is_same
 from gossamer.rules.reading.without_running import UnrunFile, UnrunFiles
-from gossamer.util.former_modules import migrated
+from gossamer.util.former_modules import FORMER_PARENTS, GIST, migrated
 from gossamer.util.memory import without_huge_pages
 
 _COPY_BYTES_MAX: Final = 64 * FILE_BYTES_MAX  # with what is stored
@@ -52,15 +53,18 @@ def read_text(path: Path, source: str) -> str:
 class RuleFile:
     """A rule file, which is run as by an import, or not at all. All its classes see the same constants.
 
-    `given` is the `addition` of the same file in another process, or at an earlier time. Raises RulesError.
+    `given` is the `addition` of the same file in another process, or at an earlier time. `is_copy` says that a
+    run, a study or a fleet has stored it. Raises RulesError.
     """
 
-    def __init__(self, path: Path, text: str, run: bool, given: str = "") -> None:
-        self._path, self._may_run, self._given = path, run, given
+    def __init__(self, path: Path, text: str, run: bool, given: str = "", is_copy: bool = False) -> None:
+        self._path, self._may_run, self._given, self._whole_text = path, run, given, text
         self.text, self.stored = split_off(text, path.name)
         self._is_complete = self.stored is not None
         if given and not self._is_complete:
             self.stored = split_off(text + given, path.name)[1]
+        parents = self.stored.parents if self.stored else {}
+        self._has_former_gist = FORMER_PARENTS in parents or (is_copy and GIST not in parents)
         self._source = Source.of(path.name, self.text)
         self._ran: dict[str, Any] | None = None  # its names, unless anything was stored
         self._opened: set[str] = set()
@@ -77,10 +81,10 @@ class RuleFile:
         source, texts = self._source, {str(self._path): self.text}
         files = UnrunFiles(self._path, self.stored or Stored())
         try:
-            code = compile(migrated(self.text, self._path), str(self._path), "exec")
+            code = compile(self._tree(), str(self._path), "exec")
             if self._may_run and (names := self._run(code, name)) is not None:
                 return read_class(_class_in(names, name, source), texts, role)
-            names = files.read(self.text)
+            names = files.read(self.text, self._tree())
         except (SyntaxError, ValueError) as error:
             what = f"Python cannot read this: {getattr(error, 'msg', error)}"
             raise RulesError([source.problem(getattr(error, "lineno", 0) or 0, what, "correct it")]) from error
@@ -111,9 +115,17 @@ class RuleFile:
         stored = self.stored or split_off(self.text + self.addition, self._path.name)[1] or Stored()
         return self.text.rstrip() + Stored({}, {OWN: stored.values.get(OWN, {})}).block(self.text)
 
+    def complete_texts(self) -> tuple[str, str]:
+        """Return the text of a copy that is made now, and that of the file itself, which may be an earlier copy."""
+        return self._whole_text + self.addition, self._whole_text
+
+    def _tree(self) -> ast.Module:
+        found = migrated(self.text, self._path, has_former_gist=self._has_former_gist)
+        return found if isinstance(found, ast.Module) else ast.parse(found, self._path)
+
     def _read_with(self, stored: Stored) -> dict[str, UnrunFile]:
         files = UnrunFiles(self._path, stored)
-        files.read(self.text)
+        files.read(self.text, self._tree())
         return files.files
 
     def _computed(self, files: Mapping[str, UnrunFile]) -> dict[str, dict[str, Any]]:

@@ -7,17 +7,19 @@ import math
 from collections.abc import Callable, Mapping
 from functools import partial
 from importlib import import_module
+from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
 import numpy as np
 
-from gossamer.rules.library import PACKAGES, home_of, installed_files, installed_texts, is_in_library
+from gossamer.rules.library import PACKAGES, POLICIES, home_of, installed_files, installed_texts, is_in_library
 from gossamer.rules.reading.evaluate import MODULES, StandIn
 
 # Methods name their functions, which the reader knows by identity. The evaluator calls only those of `MODULES`.
 _WHOLE: Final[Mapping[str, ModuleType]] = {"math": math, "numpy": np, "numpy.linalg": np.linalg}
 _KNOWN: Final = (*MODULES, *_WHOLE, *PACKAGES)
+_RULES: Final = Path(__file__).parents[1]
 
 
 class Modules:
@@ -89,7 +91,8 @@ class Modules:
 
     def _parent(self, module: str) -> StandIn | None:
         if module not in self._parents:
-            file = installed_files(module.rpartition(".")[0]).get(module)
+            package, _, stem = module.rpartition(".")
+            file = _RULES / f"{stem}.py" if module in POLICIES else installed_files(package).get(module)
             if (text := self._stored.get(module, file.read_text("utf-8") if file else None)) is None:
                 return None
             self._parents[module] = {"__name__": module}  # before it is read, so that a cycle of imports ends

@@ -53,16 +53,17 @@ class UnrunFiles:
         self.modules = Modules(stored.parents, self._read_parent)
         self._path, self._stored = path, stored
 
-    def read(self, text: str) -> dict[str, Any]:
-        """Return the names that the rule file would define. Raises what `ast.parse` does."""
+    def read(self, text: str, tree: ast.Module) -> dict[str, Any]:
+        """Return the names that the rule file would define."""
         names = {"__name__": f"rules of {self._path.stem}"}
-        self._read(OWN, UnrunFile(self, str(self._path), self._path.name, text, names))
+        self._read(OWN, UnrunFile(self, str(self._path), self._path.name, text, tree, names))
         return names
 
     def _read_parent(self, module: str, text: str, names: dict[str, Any]) -> None:
         file = f"{self._path}#{module}"  # Tracebacks must not show the installed file, whose lines may have changed.
         linecache.cache[file] = len(text), None, text.splitlines(keepends=True), file
-        self._read(module, UnrunFile(self, file, f"{module.rpartition('.')[2]}.py", text, names))
+        shown = f"{module.rpartition('.')[2]}.py"
+        self._read(module, UnrunFile(self, file, shown, text, ast.parse(text, shown), names))
 
     def _read(self, module: str, file: UnrunFile) -> None:
         self.files[module] = file
@@ -88,8 +89,10 @@ class UnrunFiles:
 class UnrunFile:
     """Hold the names that one file would define."""
 
-    def __init__(self, files: UnrunFiles, file: str, shown: str, text: str, names: dict[str, Any]) -> None:
-        self.text, self.source, self.tree, self.names = text, Source.of(shown, text), ast.parse(text, shown), names
+    def __init__(
+        self, files: UnrunFiles, file: str, shown: str, text: str, tree: ast.Module, names: dict[str, Any]
+    ) -> None:
+        self.text, self.source, self.tree, self.names = text, Source.of(shown, text), tree, names
         self.members: dict[str, Any] = {}  # by dotted name, also of the classes that cannot be built
         self.relied_on: set[str] = set()  # the stored constants without which a class would be unknown
         self._files, self._file = files, file

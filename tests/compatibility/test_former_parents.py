@@ -1,4 +1,4 @@
-"""Rule files that inherit from `Gist` keep their hashes, memory and bits, and that class sends what nodes send."""
+"""Rule files that need the `Gist` of 0.34.0 keep their memory and bits; all others get the class that nodes run."""
 
 from __future__ import annotations
 
@@ -10,12 +10,11 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.rules import load
-from gossamer.rules.gist import Gist, GistRules
+from gossamer.rules import former_parents, gist, load
 from gossamer.rules.many_policies import Nodes
 from gossamer.rules.round import Round
-from gossamer.spec.constants import PolicyKind, Spread, Unit
-from tests.compatibility.test_released_methods import crcs_of, memory_of, steps_of
+from gossamer.spec.constants import PolicyKind, Score, Spread, Success, Unit
+from tests.compatibility.test_released_methods import crcs_of, memory_of
 from tests.spec.test_policies import settings, state_of
 
 CHILD = """from gossamer.rules import option, u32
@@ -37,9 +36,9 @@ class Mine(Gist):
     def field(self) -> float:
         return self.sharpen(self.success, 2.0) + self.sum_of_p()
 """
-# These were recorded before `gist.py` used arrays: the hash, the bytes kept and of scratch, and the steps.
-RELEASED = 0xE40C0FF7, (8296, 52), (0, 251.25, 0)
-CRCS = 2688092760, 2966522730  # of a run in lockstep and of a free one
+# Releases gave these: the bytes kept and of scratch, and the CRC of a run in lockstep.
+MEMORY = 8296, 52
+CRC = 2688092760
 
 
 def child(folder: Path, module: str = "gist") -> str:
@@ -48,15 +47,44 @@ def child(folder: Path, module: str = "gist") -> str:
 
 
 @pytest.mark.parametrize("module", ["gist", "policies"])
-def test_a_subclass_keeps_its_hash_memory_and_steps(module: str, tmp_path: Path) -> None:
+def test_a_subclass_keeps_its_memory(module: str, tmp_path: Path) -> None:
     source = child(tmp_path, module)
-    assert (load(source).hash, memory_of(source), steps_of("mine", source, tmp_path)) == RELEASED
-    assert load(source, run=False).hash == RELEASED[0]
+    assert memory_of(source) == MEMORY and load(source, run=False).hash == load(source).hash
+
+
+@pytest.mark.parametrize("run", [True, False])
+@pytest.mark.parametrize(
+    ("head", "parent", "body", "is_former"),
+    [
+        ("from gossamer.rules.gist import Gist", "Gist", "pass", False),
+        ("from gossamer.rules.gist import GistRules", "GistRules", "pass", False),
+        ("from gossamer.rules.gist import Gist, NOT_PACKED", "Gist", "pass", True),
+        ("from gossamer.rules import policies", "policies.Gist", "pass", True),
+        ("import gossamer.rules.gist", "gossamer.rules.gist.Gist", "def is_drawn(self, k): return k > 0", True),
+        ("from gossamer.rules import gist", "gist.Gist", "def field(self): return self.place[0] / 2", True),
+        (
+            "from gossamer.rules.gist import *",
+            "Gist",
+            "def field(self): return self.sharpen()\n  def sharpen(self): return 1.0",
+            False,
+        ),
+    ],
+)
+def test_only_a_file_that_needs_a_lost_name_gets_the_former_class(head, parent, body, is_former, run, tmp_path):
+    (tmp_path / "mine.py").write_text(f"{head}\nclass Mine({parent}):\n  {body}\n")
+    methods = {method.name for method in load("mine.py:Mine", tmp_path, run=run).read.methods}
+    assert ("draw_places" in methods, "draw_recipients" in methods) == (is_former, not is_former)
+
+
+def test_gist_numbers_its_choices_as_the_image_does() -> None:
+    for kind, names in (Score, "WEIGHT UPDATE PENDING"), (Success, "EQUAL VERIFIED"):
+        assert [getattr(gist, name) for name in names.split()] == [kind[name] for name in names.split()]
+    assert [getattr(gist, spread.name.removeprefix("UNIFORM_")) for spread in Spread] == list(Spread)
 
 
 @pytest.mark.long
 def test_a_subclass_keeps_its_bits(tmp_path: Path) -> None:
-    assert crcs_of("mine", child(tmp_path), tmp_path, ("lockstep", "free")) == CRCS
+    assert crcs_of("mine", child(tmp_path), tmp_path, ["lockstep"]) == (CRC,)
 
 
 def shared(cls: type, state: Round) -> list[Any]:
@@ -75,7 +103,7 @@ def test_arrays_send_what_loops_send_also_of_a_diverged_model(spread: Spread) ->
     for unit, head, base in product((Unit.PARAMETER, Unit.KERNEL, Unit.LAYER), (0.0, 0.3, 0.999), (1.0, 3e38)):
         chosen = settings(policy=PolicyKind.GIST, spread=spread, unit=unit, head=head, base=base, segments=4)
         found = []
-        for cls in Gist, GistRules:
+        for cls in former_parents.Gist, gist.Gist:
             state = state_of(chosen)
             w = state.w.copy()
             w[3, 0], w[7, 1], w[:, 2], w[20, 3] = np.nan, np.inf, state.start[:, 2], 1e9
