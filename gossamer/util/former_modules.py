@@ -89,15 +89,21 @@ def _without_lost_underscore(module: str) -> str:
 
 
 def _needed_names(nodes: list[ast.AST]) -> set[str]:
-    """Return the names that a file imports, or expects of its parents: it uses or defines them, but not both."""
-    used = {n.attr for n in nodes if isinstance(n, ast.Attribute)}
-    used |= {n.id for n in nodes if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Load) and n.id[0].isupper()}
-    members = (n for cls in nodes if isinstance(cls, ast.ClassDef | ast.Module) for n in cls.body)
-    methods = {n.name for n in members if isinstance(n, ast.FunctionDef)}
-    assigned = (n for one in nodes if isinstance(one, ast.ClassDef) for n in one.body if not hasattr(n, "name"))
-    fields = {n.id for one in assigned for n in ast.walk(one) if isinstance(n, ast.Name)}
-    inherited = {n.attr for n in nodes if isinstance(n, ast.Attribute) and ast.unparse(n.value) == "super()"}
-    return ((used - fields) ^ methods) | inherited | {n.name for n in nodes if isinstance(n, ast.alias)}
+    """Return the names that a file takes from modules, and the members that its classes expect of their parents."""
+    needed, used, methods, fields = set(), set(), set(), set()
+    for n in nodes:
+        match n:
+            case ast.alias(name=name) | ast.Name(id=name) | ast.Attribute(attr=name) if name[0].isupper():
+                needed.add(name)
+            case ast.Attribute(value=ast.Call(func=ast.Name(id="super")), attr=name):
+                needed.add(name)
+            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=context):
+                (fields if isinstance(context, ast.Store) else used).add(name)
+            case ast.ClassDef(body=body):
+                methods |= {one.name for one in body if isinstance(one, ast.FunctionDef)}
+                assignments = (one for one in body if isinstance(one, ast.Assign | ast.AnnAssign))
+                fields |= {x.id for one in assignments for x in ast.walk(one) if isinstance(x, ast.Name)}
+    return needed | ((used - fields) ^ methods)  # A method that the file never calls overrides one.
 
 
 def _migrate(tree: ast.Module, has_former_gist: bool) -> None:

@@ -286,7 +286,7 @@ def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, t
         ("self.w[0] = self.round * 2654435761 % 7", "ring", True),
         ("self.w[0] = ((np.arange(3, dtype=u32) - self.node) % 3).sum()", "ring", True),
         (
-            "self.w[0] = self.node % (self.nodes - 1) + (self.round - 5) / 2 + self.w[1 : self.peers - 1][0]",
+            "self.w[0] = self.node % (self.nodes - 1) + (self.round - 5) / 2 + self.w[: self.peers - 1][0]",
             "ring",
             False,
         ),

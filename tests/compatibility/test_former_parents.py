@@ -36,9 +36,9 @@ class Mine(Gist):
     def field(self) -> float:
         return self.sharpen(self.success, 2.0) + self.sum_of_p()
 """
-# Releases gave these: the bytes kept and of scratch, and the CRC of a run in lockstep.
+# Releases gave these: the bytes kept and of scratch, and the CRCs of a run in lockstep and of a free one.
 MEMORY = 8296, 52
-CRC = 2688092760
+CRCS = 2688092760, 2966522730
 
 
 def child(folder: Path, module: str = "gist") -> str:
@@ -84,7 +84,7 @@ def test_gist_numbers_its_choices_as_the_image_does() -> None:
 
 @pytest.mark.long
 def test_a_subclass_keeps_its_bits(tmp_path: Path) -> None:
-    assert crcs_of("mine", child(tmp_path), tmp_path, ["lockstep"]) == (CRC,)
+    assert crcs_of("mine", child(tmp_path), tmp_path, ("lockstep", "free")) == CRCS
 
 
 def shared(cls: type, state: Round) -> list[Any]:

@@ -97,6 +97,11 @@ def program(commands):
     return f"from gossamer.cli import main\nfor command in {commands}: assert main(command) == 0, command"
 
 
+def trials_of(study):
+    (recipes,) = Path(study, "copies").glob("trials-*")
+    return [f"{study}/runs/{name}" for name in json.loads(gzip.decompress(recipes.read_bytes()))["trials"]]
+
+
 def relabel(folder):
     """Give a run another label, as another release would have."""
     label = gs.load(folder).experiment.policy.hash.partition("-")[0]
@@ -201,6 +206,16 @@ def test_a_fleet_notices_an_edited_copy_and_a_build_restores_it(file):
 
 
 @pytest.mark.long
+def test_a_study_notices_an_edited_copy():
+    Path("s.toml").write_text(STUDY % "mine.py:Mine")
+    assert main(["study", "s.toml", "--out=study", "--jobs=1"]) == 0
+    (copy,) = Path("study/copies").glob("*/mine.py")
+    edit(copy, "class ", "# A remark.\nclass ")
+    with pytest.raises(gs.GossamerError, match="the file has changed since"):
+        gs.load(max(trials_of("study")))
+
+
+@pytest.mark.slow
 def test_stored_work_goes_on_after_gist_and_the_tree_have_changed(tmp_path):
     cases = {"gist": "", "heir": "policy.name=heir.py:Mine", "child": "policy.name=child.py:Mine"}
     cases["draft"] = "policy.name=draft.py:Mine faults.attack=attack.py:attack faults.liars=[0]"
@@ -212,8 +227,9 @@ def test_stored_work_goes_on_after_gist_and_the_tree_have_changed(tmp_path):
 
     later = tmp_path / "later"
     shutil.copytree(ROOT / "gossamer", later / "gossamer", symlinks=True)
-    for name in "firmware", "twin_sim", "codegen", "models":
-        (later / name).symlink_to(ROOT / name)
+    for path in ROOT.iterdir():
+        if path.name != "gossamer":
+            (later / path.name).symlink_to(path)
     edit(later / "gossamer/rules/gist.py", "return 1 if self.head > 0.0 else 0", "return 0 if self.head <= 0.0 else 1")
     edit(later / "gossamer/rules/tree.py", 'return f"{type(self).__name__}(', 'return f"Later{type(self).__name__}(')
     check = f"from gossamer.rules import load; assert load('mine.py:Mine').hash != {load('mine.py:Mine').hash}\n"
@@ -254,21 +270,12 @@ def test_the_runs_of_0_34_resume_with_equal_bits(capfd):
 def test_a_study_of_0_34_opens_and_repeats_its_own_rules_once(capfd):
     Path("s.toml").write_text(STUDY % "heir.py:Mine")
     run_released(V0_34_0, program([study := ["study", "s.toml", "--out=study", "--jobs=1"]]))
-    (recipes,) = Path("study/copies").glob("trials-*")
-    names = json.loads(gzip.decompress(recipes.read_bytes()))["trials"]
-    before = {name: gs.load(f"study/runs/{name}").weights() for name in names}  # Opening compares the bits.
+    old = gs.load(max(trials_of("study")))  # Opening a trial simulates it again, and compares the results.
     for cached in 1, 2:
         capfd.readouterr()
         assert main(study) == 0 and f"2 runs, {cached} of them cached" in capfd.readouterr().err
-    new = gs.run(
-        "tiny.toml",
-        set={
-            "policy.name": "heir.py:Mine",
-            "experiment.seed": gs.load(f"study/runs/{max(names)}").experiment.experiment.seed,
-        },
-        show=False,
-    )
-    assert np.array_equal(new.weights(), before[max(names)])
+    options = {"policy.name": "heir.py:Mine", "experiment.seed": old.experiment.experiment.seed}
+    assert np.array_equal(gs.run("tiny.toml", set=options, show=False).weights(), old.weights())
 
 
 @pytest.mark.slow
