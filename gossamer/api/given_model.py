@@ -99,10 +99,11 @@ def _hooks_of(rules: type | str, role: Any) -> frozenset[str]:
     from gossamer.rules import Rules, RulesError
     from gossamer.rules.drafts.program import load_or_draft
     from gossamer.rules.drafts.usage import hooks_of
+    from gossamer.rules.identity import UNLABELLED
 
     if isinstance(rules, type):
         return hooks_of(rules) if issubclass(rules, Rules) else frozenset()
     try:
-        return load_or_draft("", rules, Path(), role, True, 0).hooks
+        return load_or_draft("", rules, Path(), role, True, UNLABELLED).hooks
     except RulesError:  # Loading the experiment reports this.
         return frozenset()
