@@ -114,8 +114,9 @@ class Encoder:
     lie: Lie | None = None
 
     def pack(self, field: np.float32, message: Any, is_read_only: Callable[[object], bool]) -> Encoded:
-        """Encode a draft's message, and overwrite its arrays of floats with what receivers will read.
+        """Encode a draft's message, and overwrite its numpy arrays of floats with what receivers will read.
 
+        Tensors stay as they are, since those of a `state_dict` are the module's own.
         Raises MessageError or RulesFaultError.
         """
         writer = _Writer(self, message, may_be_model=True)
@@ -125,22 +126,13 @@ class Encoder:
             raise MessageError(NOTHING_TO_FALSIFY[0], "faults.lie", NOTHING_TO_FALSIFY[1])
         encoded = writer.encoded(field)
         for original, received in writer.changed:  # Arrays may overlap, so this waits until all are encoded.
-            if not is_read_only(original):
-                _overwrite(original, received)
+            if not is_tensor(original) and original.flags.writeable and not is_read_only(original):
+                original[...] = received
         return encoded
 
     def forge(self, field: np.float32, message: Any, is_model: bool) -> Encoded:
         """Encode an attack's message, whose floats need not be finite. Raises MessageError."""
         return _Writer(self, message, may_be_model=is_model).encoded(field)
-
-
-def _overwrite(original: Any, received: Any) -> None:
-    if is_tensor(original):
-        if all(step or length < 2 for step, length in zip(original.stride(), original.shape, strict=True)):
-            with sys.modules["torch"].inference_mode():
-                original.detach().copy_(received)
-    elif original.flags.writeable:
-        original[...] = received
 
 
 class _Writer:

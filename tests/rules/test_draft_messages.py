@@ -122,7 +122,8 @@ def test_tensors_arrive_detached_with_their_type():
             assert (found.dtype, found.shape, found.tolist()) == (one.dtype, one.shape, one.tolist())
         assert size(tensor) <= 31 + tensor.nbytes
     weight = torch.nn.Parameter(torch.tensor([1, -0.4, 0.6], dtype=torch.bfloat16))
-    assert received([weight, torch.ones(1).expand(3)], bits=2)[0].tolist() == weight.tolist() == [1, 0, 1]
+    assert received([weight, torch.ones(1).expand(3)], bits=2)[0].tolist() == [1, 0, 1]
+    assert weight.tolist() == pytest.approx([1, -0.4, 0.6], abs=0.01)
     with pytest.raises(MessageError, match="Tensor"):
         packed(values.to_sparse())
 
