@@ -18,6 +18,7 @@ server, so Gossamer then averages on the full graph. Each side runs once, and al
 from __future__ import annotations
 
 import argparse
+import os
 import statistics
 import tempfile
 from collections import defaultdict
@@ -31,6 +32,7 @@ import rivals
 from checkouts import THIS
 from rivals.modules import CLASSES, WORKS, Work
 
+from gossamer.runs.ray_home import other_home
 from gossamer.spec import local
 
 Result = dict[str, Any]
@@ -122,11 +124,15 @@ def _cell(ratio: float | None) -> str:
 
 def beside_flower(works: dict[str, Work], python: Path, file: Path) -> None:
     """Print the CPU time of both sides for each model."""
+    os.environ.update(FLWR_TELEMETRY_ENABLED="0", FLWR_DISABLE_UPDATE_CHECK="1")
+    os.environ["RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"] = "0"  # Despite its name, this keeps Ray on the loopback address.
     for name, work in works.items():
         write_work(work, 0, "full", file)
         with rivals.server("modules", THIS.python, THIS.environment) as ask:
             ours = ask(program="gossamer", name=name, file=str(file), device="cpu")
-        if (theirs := rivals.measure(f"flower {name}", python, file)) is None:
+        with other_home():  # Ray then asks no metadata service.
+            theirs = rivals.measure(f"flower {name}", python, file)
+        if theirs is None:
             raise SystemExit(1)
         check(name, {"gossamer": ours, "flower": theirs})
         times = f"Gossamer {ours['process_s']:.1f} s, {theirs['versions']} {theirs['process_s']:.1f} s"

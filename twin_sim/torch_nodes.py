@@ -114,7 +114,7 @@ class TorchNodes(DraftNodes):
         elif first.work == self._lib.GS_NATIVE_GRADIENT:
             answers = learner.gradients(tasks, drops=first.drops, is_apart=self._recomputes)
         else:
-            outputs = learner.outputs(tasks, None if first.rows else learner.test)
+            outputs = learner.outputs(tasks, None if first.rows else learner.samples.test)
             answers = ((task, 0.0, z) for task, z in zip(tasks, outputs, strict=True))
         for task, loss, result in answers:
             request = by_node[task.node]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import pairwise, starmap
 from typing import Final, NamedTuple
 
 import torch
@@ -90,7 +91,7 @@ def resnet20() -> nn.Module:
     widths = [16] * 4 + [32] * 3 + [64] * 3
     first = nn.Conv2d(3, 16, 3, 1, 1, bias=False), nn.BatchNorm2d(16), nn.ReLU()
     head = nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(64, CLASSES)
-    return nn.Sequential(*first, *map(Residual, widths, widths[1:]), *head)
+    return nn.Sequential(*first, *starmap(Residual, pairwise(widths)), *head)
 
 
 class Work(NamedTuple):

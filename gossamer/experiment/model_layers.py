@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final
 
 from gossamer.experiment._sections import ModelSection, TrainSection
 from gossamer.experiment.layers import LayerSection, SourcedLayer
+from gossamer.experiment.module_layout import ModuleLayout
 from gossamer.spec.constants import LayerKind, Task
 from gossamer.spec.nn import Fault, Layer, Model, Shape, faults, faults_of_layer
 from gossamer.spec.tasks import task_of
@@ -94,12 +96,17 @@ def _of_module(model: ModelSection, train: TrainSection, task: Task) -> Model:
         raise MisfitError((("train", "trainable"), "does not apply to model.module", "use requires_grad_(False) there"))
     if task_of(task).has_grid:
         raise MisfitError((("train", "task"), f"'{train.task}' needs a model that nodes can compute", None))
-    size, layers = model.layout.input, model.layout.layers()
+    return _of_layout(model.layout, task, _task_options(task, train.task_options or {}))
+
+
+@lru_cache(maxsize=8)  # A run asks dozens of times, and a deep module has hundreds of layers.
+def _of_layout(layout: ModuleLayout, task: Task, options: tuple[float, ...]) -> Model:
+    size, layers = layout.input, layout.layers()
     if found := [
         (("model", "module"), f"its {fault.word} {fault.what}", fault.mend) for fault in faults(size, layers, task)
     ]:
         raise MisfitError(*found)
-    return Model(size, layers, task, _task_options(task, train.task_options or {}))
+    return Model(size, layers, task, options)
 
 
 def _task_options(task: Task, given: Mapping[str, Any]) -> tuple[float, ...]:

@@ -70,7 +70,7 @@ def complete_module(
                 model.dtype,
                 model.classes,
                 model.rule_hooks,
-                repr(data),
+                repr(data.model_copy(update={"file": None}) if data.sha256 else data),  # A run moves its arrays.
                 train.task,
             )
             if key not in _LAYOUTS:

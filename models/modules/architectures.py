@@ -19,6 +19,7 @@ from gossamer.models.modules.groups import Batch, Group, Single, pack, trial
 from gossamer.models.modules.operations import BATCHED_CHANNELS_LAST, CHANNELS_LAST, Replacements
 from gossamer.models.modules.placing import Slot, slots_of
 from gossamer.models.modules.probing import copy_of, tensors_of
+from gossamer.models.modules.samples import as_seen
 from gossamer.models.modules.sizes import Sizes, sizes_of
 from gossamer.spec.nn import F32
 from gossamer.spec.settings import Settings
@@ -26,11 +27,13 @@ from gossamer.spec.settings import Settings
 # The numbers of weights and activations in one call. On a CPU, they should stay in the cache.
 _CPU_NUMBERS: Final = 2**22
 _ACCELERATOR_NUMBERS: Final = 2**28
-_FEWEST_BATCHED: Final = 4  # On a CPU, `vmap` costs more than it saves for fewer nodes.
-# A batch saves the overhead of each operation, but has slower kernels. On a CPU, that pays only if the mean tensor of
-# one node has at most so many numbers. Training has more overhead to save.
-_SMALL_IN_TRAINING: Final = 2**15
-_SMALL_IN_EVALUATION: Final = 2**13
+# On a CPU, a batch saves the overhead of each operation, but has slower kernels. That pays only for enough nodes, and
+# if the mean tensor of one node is small. A node by itself has a fused kernel for an LSTM, and no overhead of autograd
+# in evaluation.
+_FEWEST_BATCHED: Final = 4
+_FEWEST_EVALUATED: Final = 8
+_FEWEST_WITH_LSTM: Final = 12
+_SMALL_TENSOR_NUMBERS: Final = 2**15
 
 
 class Architecture:
@@ -46,7 +49,9 @@ class Architecture:
         self._first = vector_of(module, slots, job.experiment.network.parameters)
         self._original = module
         self._module = module if device.type == "cpu" else copy_of(module, set(tensors_of(module))).to(device)
-        has_images = any(isinstance(part, nn.Conv2d) for part in module.modules())
+        has_images, self._has_lstm = (
+            any(isinstance(part, kind) for part in module.modules()) for kind in (nn.Conv2d, nn.LSTM)
+        )
         self._tries_channels_last = has_images and device.type == "cpu" and not self.is_by_node
 
     def new_single(self) -> Single:
@@ -103,11 +108,11 @@ class Architecture:
         The answer decides the results' last bits, so it does not depend on any timing.
         """
         is_cpu = self._device.type == "cpu"
-        fewest = _FEWEST_BATCHED if is_cpu else 2
+        fewest = _FEWEST_WITH_LSTM if self._has_lstm else _FEWEST_BATCHED if is_training else _FEWEST_EVALUATED
+        fewest = fewest if is_cpu else 2
         if self.is_by_node or self.probe.replaces_tensors or nodes < fewest:
             return 1
-        small = _SMALL_IN_TRAINING if is_training else _SMALL_IN_EVALUATION
-        if is_cpu and samples * self.sizes.activations > small * self.sizes.tensors:
+        if is_cpu and samples * self.sizes.activations > _SMALL_TENSOR_NUMBERS * self.sizes.tensors:
             return 1
         held = samples if is_cpu or is_training else min(samples, self._batch)  # An evaluation can take several calls.
         most = self._budget // (len(self._first) + held * self.sizes.activations)
@@ -122,13 +127,6 @@ class Architecture:
     @property
     def _budget(self) -> int:
         return _CPU_NUMBERS if self._device.type == "cpu" else _ACCELERATOR_NUMBERS
-
-
-def as_seen(job: Job, stored: Any) -> Any:
-    """Scale an array or a tensor of features as nodes do (SPEC.md 3.3)."""
-    floats = stored.float() if isinstance(stored, Tensor) else stored.astype(np.float32)
-    scale, offset = job.config["feature_scale"], job.config["feature_offset"]
-    return floats if (scale, offset) == (1, 0) else floats * scale + offset
 
 
 def vector_of(module: nn.Module, slots: list[Slot], parameters: int) -> F32:

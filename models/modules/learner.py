@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import partial
 from typing import Any, Protocol
 
 import numpy as np
@@ -16,12 +16,12 @@ from torch.nn import functional
 
 from gossamer.errors import RunError
 from gossamer.job import Job
-from gossamer.models.modules.architectures import Architecture, architectures_of, as_seen
+from gossamer.models.modules.architectures import Architecture, architectures_of
 from gossamer.models.modules.devices import choose_device, seed_device
 from gossamer.models.modules.from_layers import Layers
 from gossamer.models.modules.groups import Group, Single, pack
 from gossamer.models.modules.optimizer import Descent
-from gossamer.spec import local
+from gossamer.models.modules.samples import Samples
 from gossamer.spec.nn import F32, Dropout
 from gossamer.spec.settings import Settings
 from gossamer.util.user_code import reporting_errors
@@ -60,10 +60,11 @@ class Learner:
     def __init__(self, job: Job) -> None:
         self.device = choose_device(job.experiment.train.device)
         self.hooks: Hooks | None = None  # The simulation sets this, and leaves it for later predictions.
-        self._job, self._settings = job, Settings.from_words(job.config)
+        self._settings = Settings.from_words(job.config)
         self._task = self._settings.model.objective
         self._hook_names = job.experiment.model.rule_hooks or ()
         self._architectures = architectures_of(job, self.device)
+        self.samples = Samples(job, self._settings, self.device)
         self._instances: dict[int, Single] = {}
 
     @property
@@ -85,48 +86,14 @@ class Learner:
         """Forget the state of all nodes' modules."""
         self._instances = {}
 
-    # --- samples -----------------------------------------------------------------------------------------------------
-
-    @cached_property
-    def _shards(self) -> tuple[Tensor, Tensor, NDArray[np.int64]]:
-        """All shards' features and targets as they are stored, and the row at which each shard begins."""
-        x, y = (torch.from_numpy(np.concatenate(parts)) for parts in zip(*self._job.shards, strict=True))
-        firsts = np.cumsum([0, *(len(labels) for _, labels in self._job.shards)])
-        return x.to(self.device), (y.long() if self._task.has_classes else y).to(self.device), firsts
-
-    @cached_property
-    def test(self) -> Tensor:
-        """The features of the common test samples."""
-        return as_seen(self._job, torch.tensor(self._job.test_x, device=self.device))
-
-    def _take(self, rows: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the features, as the model sees them, and the targets of rows among those of all shards."""
-        x, y, _ = self._shards
-        return as_seen(self._job, x[rows]), y[rows]
-
-    def _rows(self, tasks: Sequence[Task]) -> Tensor:
-        """Return the tasks' rows among those of all shards, [steps, n, B], padded with each shard's first."""
-        assert all(task.rows is not None and task.node is not None for task in tasks)
-        shapes = [np.shape(task.rows) for task in tasks]
-        rows = np.zeros((max(steps for steps, _ in shapes), len(tasks), max(count for _, count in shapes)), np.int64)
-        for column, (task, (steps, count)) in enumerate(zip(tasks, shapes, strict=True)):
-            rows[:steps, column, :count] = task.rows
-        return torch.from_numpy(rows + self._shards[2][[task.node for task in tasks], None]).to(self.device)
-
     def shard(self, node: int, count: int) -> tuple[Tensor, Tensor]:
         """Return the first so many of a node's training samples, as `loss` gets them."""
-        settings = self._settings
-        rows = np.sort(local.split(settings.seed, node, len(self._job.shards[node][1]), settings.val_permille)[1])
-        x, y = self._take(torch.from_numpy(self._shards[2][node] + rows[:count]).to(self.device))
+        x, y = self.samples.take(self.samples.training_rows(node)[:count])
         samples = self._architectures[node].form.of(x)
-        return samples, self._targets_of_rules(samples, y)
+        return samples, self.samples.targets_of_rules(samples, y)
 
-    def _targets_of_rules(self, x: Tensor, y: Tensor) -> Tensor:
-        """Return the targets [B, ...] in the units of the model's outputs."""
-        if self._task.has_classes or not self._task.has_targets:
-            return y if self._task.has_classes else x
-        soft = self._task.soft_targets(y.cpu().numpy().T[..., None])
-        return torch.tensor(soft[..., 0].T, device=self.device)
+    def _rows(self, tasks: Sequence[Task]) -> Tensor:
+        return self.samples.rows([task.node for task in tasks], [task.rows for task in tasks])
 
     # --- groups ------------------------------------------------------------------------------------------------------
 
@@ -191,7 +158,7 @@ class Learner:
                 parts = []
                 for first in range(0, max(count, 1), size):
                     some = slice(first, first + size)
-                    features = x[None, some] if x is not None else self._take(rows[:, some])[0]
+                    features = x[None, some] if x is not None else self.samples.take(rows[:, some])[0]
                     parts.append(self._forward(architecture, group, features)[0])
                 for at, own in zip(places, torch.cat(parts, 1).cpu().numpy(), strict=True):
                     found[at] = own[: counts[at]]
@@ -211,7 +178,7 @@ class Learner:
             some = [tasks[at] for at in places]
             with reporting_errors(f"node {some[0].node}, round {some[0].round}"):
                 self._seed(some[0])
-                x, y = self._take(self._rows(some)[0])
+                x, y = self.samples.take(self._rows(some)[0])
                 losses, gradients = self._backward(architecture, group, some, x, y, 0 if drops else None)
             self._pack_gradients(group, gradients, vectors)
             yield from zip(some, losses.tolist(), vectors, strict=True)
@@ -249,7 +216,9 @@ class Learner:
                 for step, rows in enumerate(self._rows(some)):
                     busy = sum(count > step for count in steps)
                     group.set_training(True)
-                    losses, gradients = self._backward(architecture, group, some[:busy], *self._take(rows[:busy]), step)
+                    losses, gradients = self._backward(
+                        architecture, group, some[:busy], *self.samples.take(rows[:busy]), step
+                    )
                     totals[:busy] += losses
                     descent.step(gradients, busy)
             descent.finish()
@@ -285,7 +254,7 @@ class Learner:
     def _own_loss(self, architecture: Architecture, group: Single, task: Task, x: Tensor, y: Tensor) -> Tensor:
         assert self.hooks is not None and task.node is not None
         samples = architecture.form.of(x)
-        loss = self.hooks(task.node, "loss", group.lend(), samples, self._targets_of_rules(samples, y))
+        loss = self.hooks(task.node, "loss", group.lend(), samples, self.samples.targets_of_rules(samples, y))
         if not isinstance(loss, Tensor) or loss.numel() != 1:
             what = f"a tensor of shape {list(loss.shape)}" if isinstance(loss, Tensor) else f"a {type(loss).__name__}"
             raise RunError(f"returns {what}", "loss", "return a tensor with one number, such as a mean")

@@ -37,7 +37,7 @@ def _linear(input: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor
 
 def _attention(query: Tensor, key: Tensor, value: Tensor, *others: Any, **options: Any) -> Tensor:
     """Leave out the search for rows that are wholly masked, if there is no mask or other option."""
-    if any(isinstance(one, Tensor) or one for one in (*others, *options.values())):
+    if "scale" in options or any(isinstance(one, Tensor) or one for one in (*others, *options.values())):
         return functional.scaled_dot_product_attention(query, key, value, *others, **options)
     return _weights(query, key) @ value
 

@@ -122,7 +122,8 @@ def batched(monkeypatch):
 def test_a_module_trains_as_in_a_plain_loop(name, tmp_path, batched):
     make, shape, is_batched = MODULES[name]
     torch.manual_seed(0)
-    model, data = make(), plain.shards_of(shape, tokens=300 * (name == "tokens"))
+    sizes = (12,) * (12 if name == "lstm" else plain.NODES)  # A CPU batches an LSTM only for so many nodes.
+    model, data = make(), plain.shards_of(shape, tokens=300 * (name == "tokens"), sizes=sizes)
     run, expected = plain.run(tmp_path, model, data), plain.trained(model, data)
     plain.assert_same(run, expected)
     assert bool(batched) == is_batched
