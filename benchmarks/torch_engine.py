@@ -12,7 +12,8 @@ do. Gossamer's time is that of `gs.run`, with its checks and its folder. Times a
 seconds on a GPU. There, the others keep PyTorch's defaults, which allow TF32 and kernels that are not repeatable.
 
 `--flower` names an interpreter that has `flwr[simulation]`, psutil and PyTorch, and compares only with it. Flower has a
-server, so Gossamer then averages on the full graph. Each side runs once, and all its processes and imports count.
+server, so Gossamer then averages on the full graph. Each side runs once in a new process. A run's time leaves out what
+the main program has imported before, but includes the import of Gossamer, and the start and time of Ray's processes.
 """
 
 from __future__ import annotations
@@ -135,8 +136,9 @@ def beside_flower(works: dict[str, Work], python: Path, file: Path) -> None:
         if theirs is None:
             raise SystemExit(1)
         check(name, {"gossamer": ours, "flower": theirs})
-        times = f"Gossamer {ours['process_s']:.1f} s, {theirs['versions']} {theirs['process_s']:.1f} s"
-        print(f"{name}: {times}, ratio {theirs['process_s'] / ours['process_s']:.1f}", flush=True)
+        for key, what in ("seconds", "the run"), ("process_s", "with imports"):
+            times = f"Gossamer {ours[key]:.1f} s, {theirs['versions']} {theirs[key]:.1f} s"
+            print(f"{name}, {what}: {times}, ratio {theirs[key] / ours[key]:.1f}", flush=True)
 
 
 def main() -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
+import time
 from functools import cache
 from importlib.metadata import version
 from typing import Any
@@ -76,8 +77,10 @@ def main(file: str, name: str) -> None:
         found.update(scores=(last["loss"], last["accuracy"]), process_s=sum(sum(p.cpu_times()[:4]) for p in processes))
 
     backend = {"init_args": {"num_cpus": 1, "log_to_driver": False}, "client_resources": {"num_cpus": 1, "num_gpus": 0}}
+    imports_s = time.process_time()
     run_simulation(server, client_app(file, name), work.nodes, backend_config=backend)
-    print(json.dumps(found | {"versions": f"Flower {version('flwr')} with Ray {version('ray')}"}))
+    found.update(seconds=found["process_s"] - imports_s, versions=f"Flower {version('flwr')} with Ray {version('ray')}")
+    print(json.dumps(found))
 
 
 if __name__ == "__main__":

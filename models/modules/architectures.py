@@ -59,7 +59,8 @@ class Architecture:
         return Single(self._copy(), self.slots, self._device)
 
     def _copy(self) -> nn.Module:
-        return copy_of(self._module, {slot.name for slot in self.slots})
+        # `to` also puts the weights of recurrent layers into one block again, as cuDNN needs them.
+        return copy_of(self._module, {slot.name for slot in self.slots}).to(self._device)
 
     @cached_property
     def single(self) -> Single:

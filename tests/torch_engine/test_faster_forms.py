@@ -2,12 +2,15 @@
 
 import pytest
 
+import gossamer as gs
+
 torch = pytest.importorskip("torch")
 from torch import nn  # noqa: E402
 from torch.nn import functional  # noqa: E402
 
 from gossamer.models.modules.groups import Batch, Single  # noqa: E402
 from tests.torch_engine import plain  # noqa: E402
+from tests.torch_engine.test_modules import Recurrent  # noqa: E402
 
 pytestmark = pytest.mark.long
 
@@ -38,7 +41,7 @@ class Attending(nn.Module):
         self.heads, self.out = nn.MultiheadAttention(4, 2), nn.Linear(4, 3)
 
     def forward(self, x):
-        x = x.transpose(0, 1)
+        x = x.transpose(0, 1) / 2
         x, mean = self.heads(x, x, x)
         each = self.heads(x, x, x, average_attn_weights=False)[1]
         x = x + self.heads(x, x, x, attn_mask=x.new_ones(3, 3).triu(1).bool())[0] + self.heads(x, x + 1, x)[0]
@@ -86,6 +89,22 @@ def test_a_faster_form_trains_as_a_plain_loop_does(make, shape, nodes, form, tmp
     assert forms == {form}
     x, y = map(torch.from_numpy, data["test"])
     assert run.columns["test_loss"][-1, 1] == pytest.approx(functional.cross_entropy(expected[1](x), y).item(), 1e-4)
+
+
+def test_a_recurrent_module_has_a_gradient_in_evaluation_mode(tmp_path):
+    model, data, found = Recurrent(), plain.shards_of((3, 2), sizes=(12, 12)), []
+    x, y = data["test"]
+    gs.run(
+        plain.experiment(model, data),
+        out=tmp_path,
+        show=False,
+        callback=lambda view: found.append(view.gradient(x, y, view.weights[:, 0])),
+    )
+    expected = plain.trained(model, data)[0]
+    gradients = torch.autograd.grad(
+        functional.cross_entropy(expected(torch.tensor(x)), torch.tensor(y)), [*expected.parameters()]
+    )
+    assert torch.tensor(found[-1]).norm() == pytest.approx(nn.utils.get_total_norm(gradients), 1e-4)
 
 
 def test_adam_moves_a_parameter_that_is_not_contiguous(tmp_path, monkeypatch):
