@@ -26,7 +26,7 @@ from gossamer.spec.settings import Settings
 
 # The numbers of weights and activations in one call. On a CPU, they should stay in the cache.
 _CPU_NUMBERS: Final = 2**22
-_ACCELERATOR_NUMBERS: Final = 2**28
+_ACCELERATOR_NUMBERS: Final = 2**27
 # On a CPU, a batch saves the overhead of each operation, but has slower kernels. That pays only for enough nodes, and
 # if the mean tensor of one node is small. A node by itself has a fused kernel for an LSTM, and no overhead of autograd
 # in evaluation.
