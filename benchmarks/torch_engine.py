@@ -1,6 +1,6 @@
 """Time whole runs of the engine torch, beside a loop over modules, the same nodes batched by hand, and Flower.
 
-Run: python benchmarks/torch_engine.py [MODEL ...] [--turns 2] [--device cuda] [--longer 5] [--flower PYTHON]
+Run: python benchmarks/torch_engine.py [MODEL ...] [--turns 3] [--device cuda] [--longer 5] [--flower PYTHON]
 
 rivals/modules.py defines the models and sizes, and docs/results/speed.md has the results. All programs get the same
 first weights, made-up samples, batches and optimizer. They average on a ring, and test every node after every round.
@@ -145,7 +145,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("models", nargs="*", choices=WORKS, metavar="MODEL")
-    parser.add_argument("--turns", type=int, default=2)
+    parser.add_argument("--turns", type=int, default=3)
     parser.add_argument("--device", default="cpu")
     parser.add_argument("--longer", type=int, default=1, help="multiply the rounds by this")
     parser.add_argument("--flower", type=Path, metavar="PYTHON")

@@ -19,7 +19,7 @@ class Sizes(NamedTuple):
 
     tensors: int
     activations: int  # the floats in all of them, for one sample
-    products: int  # the multiplications of dense and convolutional layers, for one sample
+    products: int  # the multiplications of dense, convolutional and recurrent layers, for one sample
 
 
 def sizes_of(module: nn.Module, x: Tensor) -> Sizes:
@@ -37,6 +37,8 @@ def sizes_of(module: nn.Module, x: Tensor) -> Sizes:
         keep(result)
         if isinstance(part, nn.Linear | _ConvNd):
             products.append(result.numel() * part.weight[0].numel())
+        elif isinstance(part, nn.RNNBase):  # `data` is also the tensor of a packed sequence.
+            products.append(result[0].data[..., 0].numel() * sum(one.numel() for one in part.parameters()))
 
     for part in module.train().modules():
         part.register_forward_hook(note)
