@@ -58,7 +58,35 @@ EXPERIMENTS: Final = {
     "numpy, ring": (SMALL, "experiment.nodes=600"),
     "numpy, top-k on a full graph": (SMALL, "experiment.nodes=50", "topology.kind=full", "policy.name=topk"),
     "numpy, Gist": (SMALL, "experiment.nodes=100", "policy.name=gist"),
+    "torch, ring": (),
+    "torch, few tiny nodes": (TINY, "experiment.nodes=4"),
+    "torch, batched GRU": ("model.module=nets.py:Recurrent", "train.batch=16"),
+    "torch, large with Adam": ("model.module=nets.py:large", "experiment.nodes=8", "train.optimizer=adam"),
+    "torch, large batches": ("model.module=nets.py:images", "experiment.nodes=4", "train.batch=256"),
+    "torch, instances": ("model.module=nets.py:Counting",),
 }
+MODULES: Final = """\
+from torch import nn
+class Recurrent(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.rnn, self.out = nn.GRU(8, 32, batch_first=True), nn.Linear(32, 10)
+    def forward(self, x):
+        return self.out(self.rnn(x.view(-1, 8, 8))[0].mean(1))
+def large(width=1800):
+    return nn.Sequential(nn.Flatten(), nn.Linear(64, width), nn.GELU(), nn.Linear(width, width), nn.Linear(width, 10))
+def images():
+    blocks = [part for _ in range(12) for part in (nn.Conv2d(64, 64, 3, padding=1), nn.BatchNorm2d(64), nn.GELU())]
+    first = nn.Flatten(), nn.Unflatten(1, (1, 8, 8)), nn.Conv2d(1, 64, 1)
+    return nn.Sequential(*first, *blocks, nn.Flatten(), nn.Linear(4096, 10))
+class Counting(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.inner, self.calls = large(300), 0
+    def forward(self, x):
+        self.calls += 1
+        return self.inner(x)
+"""
 
 
 def status() -> dict[str, int]:
@@ -72,17 +100,20 @@ def measure(name: str) -> str:
     from gossamer.cli import main
     from gossamer.runs import memory
 
-    estimate, seen = memory.footprint, []
+    estimate, seen = memory._need, []
 
     def noting(*arguments: Any) -> Any:
         """The last estimate is made when the job is ready, just before the simulation."""
         seen[:] = estimate(*arguments), status()
         return seen[0]
 
-    memory.footprint = noting
+    memory._need = noting
     with tempfile.TemporaryDirectory() as folder, Path(os.devnull).open("w", encoding="utf-8") as nowhere:
         (file := Path(folder, "e.toml")).write_text(BASE, "utf-8")
-        options = [f"--out={folder}/run", f"--engine={'numpy' if 'numpy' in name else 'native'}"]
+        Path(folder, "nets.py").write_text(MODULES, "utf-8")
+        os.chdir(folder)
+        engine = next((word for word in ("numpy", "torch") if name.startswith(word)), "native")
+        options = [f"--out={folder}/run", f"--engine={engine}"]
         with redirect_stdout(nowhere), redirect_stderr(nowhere):
             code = main(["run", str(file), *options, *(f"--set={one}" for one in EXPERIMENTS[name])])
     if code:

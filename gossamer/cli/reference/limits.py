@@ -115,8 +115,8 @@ what the process's cgroups leave, and what `ulimit -v` and `ulimit -d` leave. ma
 what it can still commit.
 
 - `gossamer run` and `gossamer experiment check` estimate the memory of the simulated nodes. If it does not fit, they \
-give the amount and a number of nodes that would fit. Emulated nodes, callbacks and what untranslated rules allocate \
-are not counted.
+give the amount and a number of nodes that would fit. Emulated nodes, callbacks, what untranslated rules allocate \
+and a GPU's own memory are not counted.
 - A study of experiments uses fewer jobs, even than `--jobs` asks for, if its largest runs would not fit side by side.
 - A data file is checked by its start or its header before it is parsed, and a packed one by its unpacked size.
 
