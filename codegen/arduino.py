@@ -61,9 +61,11 @@ def _is_library(folder: Path) -> bool:
 
 
 def _write_for(experiment: Path, folder: Path) -> None:
+    from gossamer.models.modules.obstacles import check_inference
     from gossamer.preparing import prepare
 
     job = prepare(load_experiment(experiment))
+    check_inference(job.experiment)
     write_library(folder, rules_text(job), job.experiment.network.layers_room)
 
 

@@ -29,7 +29,7 @@ def prepare(
 ) -> Job:
     """Load an experiment and its data (`gossamer.runs.jobs.prepare`). Prints warnings, unless quiet.
 
-    Rules that are not translated are refused. With `must_fit`, so are nodes that are too large for their `[[boards]]`.
+    Drafts of models and rules are refused. With `must_fit`, so are nodes that are too large for their `[[boards]]`.
     """
     job = jobs.prepare(path, overrides, _ignore if quiet else warn, engine=engine)
     check_translated(job.experiment)

@@ -40,6 +40,7 @@ from gossamer.fleet.replay.recall import recall
 from gossamer.job import Job
 from gossamer.models.describing import model_inputs
 from gossamer.models.inference import Inference
+from gossamer.models.modules.obstacles import check_inference
 from gossamer.record import Run, read_run
 from gossamer.results.inference_job import inference_job, misreadings_of
 from gossamer.results.recorded import MODEL, mean_weights
@@ -302,6 +303,7 @@ def _of_features(scaling: F32, classes: tuple[str, ...]) -> Interface:
 
 def _of_node(run: Run, node: Node, name: str, listener: Listener) -> _Learned:
     """Return the last model of a node of an experiment, or that of the mean weights. Raises GossamerError."""
+    check_inference(run.experiment)
     number = None if node == "mean" else int(run.honest.argmax()) if node is None else node
     if number is not None and not 0 <= number < run.nodes:
         raise RunError(f"there is no node {node}", str(run.folder), f"choose one of 0 to {run.nodes - 1}, or mean")

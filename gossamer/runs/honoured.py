@@ -129,10 +129,14 @@ _ROWS: Final[tuple[tuple[str, Honoured | Limit, str], ...]] = (
     ("data", _COORDINATOR, "samples_per_node shards_per_node group file_groups fill test_fraction hold_out test_max"),
     ("data", _COORDINATOR, "validation common_validation test_seed score_on specimen"),
     ("model", _FIRMWARE, "input layers init weights node_weights node_init architecture classes width norm blocks"),
+    ("model", _ASSUMED, "module state dtype hash layout rule_hooks"),  # `unmet_needs` reports such a model as a draft.
+    ("model.layout", _ASSUMED, "shape dtype channels_last outputs architectures nodes"),
+    ("model.layout.architectures", _ASSUMED, "tensors shape momentum"),
     ("model.layers", _FIRMWARE, "kind name width bias activation padding filters kernel stride groups multiplier"),
     ("model.layers", _FIRMWARE, "epsilon size from rate momentum slope"),
     ("train", _FIRMWARE, "batch local_steps local_epochs optimizer lr momentum beta1 beta2 epsilon weight_decay"),
     ("train", _FIRMWARE, "trainable task task_options dp_epsilon dp_noise dp_delta dp_clip dp_repeatable"),
+    ("train", _ASSUMED, "device"),
     ("train.task_options", _FIRMWARE, "standardize positive_weight object_weight tolerance"),
     ("schedule", _FIRMWARE, "policy floor milestones stair_factor patience loss_factor reference loss_ema hash"),
     ("policy", _FIRMWARE, "name bits error_feedback frames fifo max_norm own_weight merge_momentum robust trim clip"),
@@ -161,7 +165,7 @@ _ROWS: Final[tuple[tuple[str, Honoured | Limit, str], ...]] = (
     ("hil", _COORDINATOR, "on_loss patience_s broker shaping run return_s"),
     ("time", _FIRMWARE, "checkpoint_every"),
     ("time", _COORDINATOR, "round_every_s wait_messages wait_s"),  # The run's rounds are held to the period.
-    ("time", _ASSUMED, "slowest spread cycle_table measured"),
+    ("time", _ASSUMED, "step_s slowest spread cycle_table measured"),
     ("time", _check_clock, "clock_mhz cycles_per_instruction"),
     ("radio", _COORDINATOR, "neighbours"),
     ("radio", _ASSUMED, "kind range_m sense_m retries"),

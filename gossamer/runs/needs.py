@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from gossamer import native
+from gossamer.errors import Problem
 from gossamer.experiment import MODULES, Experiment, NodeBuffers, NodeLink, Profile, node_room_bytes
 from gossamer.experiment.free_memory import wifi_block_bytes
 from gossamer.experiment.placement import MAPPED_FLASH_BYTES, Placement
@@ -25,13 +26,19 @@ _UNKNOWN: Final = "a node's memory was not checked, because that needs a C compi
 def unmet_needs(job: Job) -> list[Obstacle]:
     """Return the findings about the options and the memory. Raises GossamerError."""
     if job.untranslated:
-        return needs_of_draft(job.experiment, job.untranslated)
+        from gossamer.models.modules.obstacles import model_obstacles
+
+        return needs_of_draft(job.experiment, job.untranslated, model_obstacles(job.experiment))
     return [*unhonoured_options(job.experiment), *_of_memory(job)]
 
 
-def needs_of_draft(experiment: Experiment, untranslated: Sequence[str]) -> list[Obstacle]:
-    """Return the findings about an experiment with classes that run as ordinary Python. Their memory is unknown."""
+def needs_of_draft(
+    experiment: Experiment, untranslated: Sequence[str], of_model: Sequence[Problem] = ()
+) -> list[Obstacle]:
+    """Return the findings about an experiment whose model or classes run in Python. Their memory is unknown."""
     what = f"boards cannot run {' and '.join(untranslated)} yet; `gossamer experiment check` lists what must change"
+    if causes := [f"{problem.where}: {problem.what}".removeprefix(": ") for problem in of_model]:
+        what += f" ({'; '.join(causes)})"
     return [Obstacle("draft", what, has_figures=False), *unhonoured_options(experiment)]
 
 

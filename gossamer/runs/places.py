@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossamer.errors import need_linux
+from gossamer.errors import ExperimentError, Problem, need_linux
 from gossamer.experiment import Experiment, drains
 from gossamer.experiment._model import has_virtual_time
 from gossamer.job import Job
@@ -91,11 +91,27 @@ def lockstep_note(experiment: Experiment) -> str | None:
 
 
 def check_translated(experiment: Experiment) -> None:
-    """Raise RulesError with what must change in the rule classes that only the simulator can run."""
+    """Raise an error with what must change in the model and the rule classes that only the simulator can run.
+
+    Raises: ExperimentError if the model is among them, and otherwise RulesError.
+    """
+    problems = []
+    if experiment.model.needs_torch:
+        from gossamer.models.modules.obstacles import model_obstacles
+
+        problems = model_obstacles(experiment)
     if programs := list(filter(None, (experiment.policy.program, experiment.schedule.program))):
+        from gossamer.rules import RulesError
         from gossamer.rules.program import require_translation
 
-        require_translation(*programs)
+        try:
+            require_translation(*programs)
+        except RulesError as error:
+            if not problems:
+                raise
+            problems += [Problem("", "", str(problem)) for problem in error.problems]
+    if problems:
+        raise ExperimentError(problems)
 
 
 def check_place(where: str, experiment: Experiment) -> None:

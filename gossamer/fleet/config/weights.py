@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.errors import ExperimentError, Problem
+from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment.architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment.data import DataSection
@@ -54,7 +54,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
     """Return `layers`, and `input` if it is set, with which boards run a weights file or a run; None if it has none.
 
     `front`, `order` and `classes` are those options as the fleet file has them, which may be wrong.
-    Raises ExperimentError for a model file.
+    Raises ExperimentError for a model file, and for the run of a model that boards cannot compute.
     """
     if is_model_file(source):
         what = f"{source.name} is a model file, which boards cannot train"
@@ -63,6 +63,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
         model, has_front = _read(source)
         rewriter = Rewriter(model)
     except OSError, EOFError, ValueError, TypeError, KeyError, ExperimentError, MisfitError, zipfile.BadZipFile:
+        _refuse_draft(source.parent if source.suffix == ".npy" else source)
         return None
     rewriter.fold()
     if not has_front and order != "by_channel" and isinstance(front, dict) and front.get("kind") == "raw":
@@ -72,6 +73,17 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
                 rewriter.read_by_channel()
     wider = with_outputs(rewriter.model, len(classes)) if isinstance(classes, list) else None
     return wider or rewriter.model
+
+
+def _refuse_draft(folder: Path) -> None:
+    from gossamer.models.modules.obstacles import check_inference
+    from gossamer.results.recorded import read_info, read_recorded_experiment
+
+    try:
+        experiment = read_recorded_experiment(folder, read_info(folder))
+    except GossamerError:  # It is no run.
+        return
+    check_inference(experiment)
 
 
 def _read(source: Path) -> tuple[dict[str, Any], bool]:

@@ -317,12 +317,14 @@ def _of_fleet(folder: FleetFolder) -> Given:
 def _of_run(folder: Path) -> Given:
     """Return the mean of the nodes' last weights or, if that has lost what they learned, those of the best node."""
     from gossamer.models.inference import Inference
+    from gossamer.models.modules.obstacles import check_inference
     from gossamer.models.prepare import load_weights
     from gossamer.results.inference_job import inference_job  # Only this source needs the package `models`.
 
     run = read_run(folder)
     if run.of_fleet:
         raise RunError("does not record the scaling of its boards", None, "run `gossamer fleet fetch` again")
+    check_inference(run.experiment)
     if (weights := run.weights()) is None:
         raise RunError("keeps no weights", None, way_to_weights(run))
     try:

@@ -14,6 +14,7 @@ from gossamer.errors import ExperimentError, Problem, RunError
 from gossamer.experiment import Experiment
 from gossamer.fleet.config.weights import MODEL_FILE_WAYS, is_model_file
 from gossamer.models import deal
+from gossamer.models.modules.obstacles import model_obstacles
 from gossamer.record import read_run
 from gossamer.results.inference_job import inference_job, misreadings_of
 from gossamer.results.recorded import Recorded, is_run, way_to_weights
@@ -71,6 +72,8 @@ def find_run(paths: Sequence[Path]) -> Recorded | None:
     if run.of_fleet:
         raise RunError("is the record of a fleet", where, "to start from its weights, name it as model.weights")
     experiment = run.experiment
+    if problems := model_obstacles(experiment):
+        raise ExperimentError(problems)
     if experiment.network.task is Task.REGRESSION and (outputs := experiment.network.classes) > 1:
         fix = "repeat it with one column in data.label, or export its model with `gossamer codegen`"
         raise RunError(f"has {outputs} targets, but a fleet learns one number", where, fix)
