@@ -307,9 +307,9 @@ class Recorder:
             self._save_info()
 
     def keep_round_weights(self, place: Place) -> None:
-        """Keep the weights of the round that is appended next, if a port can be checked against them."""
-        head = self.experiment.experiment
-        if "untranslated" not in self._info or head.pace != "lockstep" or self.experiment.model.needs_torch:
+        """Keep the weights of the round that is appended next, if the C core can be checked against them."""
+        head, is_reference = self.experiment.experiment, "untranslated" in self._info or self._info["engine"] == "torch"
+        if not is_reference or head.pace != "lockstep" or self.experiment.model.module is not None:
             return
         file = RoundWeights.in_folder(self.folder, self.experiment)
         if file.is_small(head.rounds) and (weights := place.weights()) is not None:

@@ -21,7 +21,7 @@ class Comparisons(list[Comparison]):
 
     @property
     def agree(self) -> bool:
-        """Whether all runs are identical; for a draft and its port, or free-running nodes, within the tolerance."""
+        """Whether all runs are identical; for a draft, the engine torch or free pace, within the tolerance."""
         return all(found.agrees for found in self)
 
     def __str__(self) -> str:
@@ -40,7 +40,8 @@ class Comparisons(list[Comparison]):
 def compare(first: Run | Path | str, second: Run | Path | str, *others: Run | Path | str) -> Comparisons:
     """Compare runs or run folders bit for bit, and find their first difference.
 
-    A translated class is held against its Python draft within a tolerance. Raises GossamerError.
+    A translated class is held against its Python draft within a tolerance, and so is the same experiment against a run
+    of the engine `torch`. Raises GossamerError.
     """
     runs = [as_run(run) for run in (first, second, *others)]
     return Comparisons(compare_runs(runs))

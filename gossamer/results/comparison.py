@@ -17,6 +17,7 @@ _TOLERANCE: Final = 0.01
 PORT_TOLERANCE: Final = (
     2e-6  # What a port may differ from its draft in one round, as a share of a node's largest weight.
 )
+TORCH_TOLERANCE: Final = 1e-5  # The same for a run of the engine torch, whose every sum has another order.
 
 
 @dataclass(frozen=True)
@@ -68,9 +69,9 @@ class FreeDifference:
 
 @dataclass(frozen=True)
 class PortCheck:
-    """How far a translated class is from its draft, after rounds that it began with the draft's weights.
+    """How far a run is from a draft or a run of the engine torch, after rounds that it began with that one's weights.
 
-    Differences are shares of the largest weight of the draft's node.
+    Differences are shares of the largest weight of that one's node.
     """
 
     difference: float = math.nan  # That of `Comparison.parting`, or else the largest.
@@ -98,7 +99,7 @@ class Comparison:
     free: FreeDifference | None
     """The difference in the scores of runs that cannot be compared bit for bit."""
     port: PortCheck | None = None
-    """Set if a translated class was held against its Python draft, so that `parting` allows for rounding.
+    """Set if a run was held against its Python draft or the engine torch, so that `parting` allows for rounding.
 
     It has the `tolerance`, the `difference` found, the number of `sensitive` node-rounds in which rounding explains a
     larger one, and the `obstacle` if the check could not be made.
@@ -162,6 +163,12 @@ class Comparison:
         rounds = min(self.first.rounds, self.second.rounds)
         first, second = (int(run.columns["bytes_sent"][:rounds].sum()) for run in (self.first, self.second))
         return second - first
+
+
+def reference_and_port(found: Comparison) -> tuple[Recorded, Recorded]:
+    """Order the runs of a `PortCheck`: the engine torch, or else the draft, has the weights that the other follows."""
+    runs = sorted((found.first, found.second), key=lambda run: (run.info["engine"] != "torch", not run.untranslated))
+    return runs[0], runs[1]
 
 
 def compare(runs: Sequence[Recorded]) -> list[Comparison]:

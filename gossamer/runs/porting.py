@@ -8,6 +8,8 @@ Even in one round, a last bit can decide a ReLU, a quantization step or a rankin
 tolerance, further copies of it therefore begin each round with slightly disturbed weights. If the draft took the other
 side of such a decision, the port was close to it, and some of the copies take that side too. A difference counts as
 rounding if those copies move about as far.
+
+A run of the engine `torch` rounds differently too. It takes the draft's part, and the other run that of the port.
 """
 
 from __future__ import annotations
@@ -18,55 +20,81 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossamer.errors import GossamerError, RunError
 from gossamer.job import Job
-from gossamer.results.comparison import PORT_TOLERANCE, Comparison, Parting, PortCheck, compare
+from gossamer.place import Row
+from gossamer.results.comparison import (
+    PORT_TOLERANCE,
+    TORCH_TOLERANCE,
+    Comparison,
+    Parting,
+    PortCheck,
+    compare,
+    reference_and_port,
+)
 from gossamer.results.drafts import ROUND_WEIGHTS_MIB_MAX, RoundWeights
 from gossamer.results.recorded import EXPERIMENT, Recorded
 from gossamer.runs.jobs import prepare
 from gossamer.spec.nn import F32, Bool
+from gossamer.util.rows import table_of
 
 if TYPE_CHECKING:
-    from gossamer.twin_sim.steered import Steered
+    from gossamer.twin_sim.steered import Steered, Steering
 
 F64 = NDArray[np.float64]
 
 _DISTURBANCE: Final = 1e-6  # The standard deviation, relative to each weight. That is about ten last bits.
 _COPIES: Final = 8
 _ROUNDS_BEFORE: Final = 2  # A difference in a node's state may reach its weights this much later.
-_MEDIAN_TOLERANCE: Final = PORT_TOLERANCE / 4
-_DRIFT: Final = PORT_TOLERANCE / 2  # A larger gap is more than one round's rounding.
+_MEDIAN_SHARE: Final = 1 / 4  # Of the tolerance, for the median gap of a tensor.
+_DRIFT_SHARE: Final = 1 / 2  # Of the tolerance. A larger gap is more than one round's rounding.
+_LOSS_TOLERANCE: Final = 1e-3  # Of the test loss of weights that agree: absolute, and relative beyond 1.
+_SAME_TRAINING: Final = {"experiment.name", "experiment.rounds", "experiment.eval_every"}  # These options may differ.
 _UNSTABLE: Final = 0.01
 _MARGIN: Final = 3.0  # A difference may be this many times that of the farthest copy.
 
 
 def compare_runs(runs: Sequence[Recorded]) -> list[Comparison]:
-    """Compare every run after the first with the first: a port with its draft within a tolerance, others by bits."""
-    return [_with_port_check(found) if _is_draft_and_port(found) else found for found in compare(runs)]
+    """Compare every run after the first with the first: within a tolerance if they round differently, else by bits."""
+    return [_with_port_check(found) if _rounds_differently(found) else found for found in compare(runs)]
 
 
-def _is_draft_and_port(found: Comparison) -> bool:
-    if found.parting is None or found.free is not None or found.first.of_fleet or found.second.of_fleet:
+def _rounds_differently(found: Comparison) -> bool:
+    """Tell whether runs whose bits differ may differ only by rounding."""
+    first, second = found.first, found.second
+    if found.parting is None or first.of_fleet or second.of_fleet:
         return False
-    is_same_model = found.first.experiment.network.parameters == found.second.experiment.network.parameters
-    return is_same_model and bool(found.first.untranslated) != bool(found.second.untranslated)
+    if found.keys.keys() <= _SAME_TRAINING and _arithmetic(first) != _arithmetic(second):
+        return first.clock == second.clock and first.clock in (None, "modelled")
+    networks = first.experiment.network, second.experiment.network
+    is_same_model = networks[0].parameters == networks[1].parameters and not any(one.is_foreign for one in networks)
+    return found.free is None and is_same_model and bool(first.untranslated) != bool(second.untranslated)
+
+
+def _arithmetic(run: Recorded) -> tuple[Any, ...]:
+    """Return what the last bits of a run depend on. For all engines but `torch`, that is nothing."""
+    facts = run.info["facts"]
+    return (run.info["machine"], facts.get("device"), facts.get("threads")) if run.info["engine"] == "torch" else ()
 
 
 def _with_port_check(found: Comparison) -> Comparison:
-    draft, port = (found.first, found.second) if found.first.untranslated else (found.second, found.first)
+    draft, port = reference_and_port(found)
+    tolerance = TORCH_TOLERANCE if draft.info["engine"] == "torch" else PORT_TOLERANCE
     try:
         with ExitStack() as stack:
             wanted = stack.enter_context(_weights_of_draft(draft, found.rounds))
-            parting, check = _Checker(port, wanted, stack).check(found.rounds)
+            parting, check = _Checker(draft, port, wanted, tolerance, stack).check(found.rounds)
     except (GossamerError, OSError) as error:
-        return replace(found, port=PortCheck(obstacle=str(error)))
+        if found.free is not None:  # Their scores can still be compared.
+            return found
+        return replace(found, port=PortCheck(obstacle=str(error), tolerance=tolerance))
     equal = np.arange(found.rounds) < (found.rounds if parting is None else parting.round)
-    return replace(found, equal=equal, parting=parting, port=check)
+    return replace(found, equal=equal, parting=parting, port=check, free=None)
 
 
 def _job_of(run: Recorded) -> Job:
@@ -74,10 +102,13 @@ def _job_of(run: Recorded) -> Job:
     return prepare(run.folder / EXPERIMENT, (), lambda warning: None, resumed=run.folder)
 
 
-def _simulation(job: Job) -> AbstractContextManager[Steered]:
+def _simulation(run: Recorded, job: Job, steering: Steering | None = None) -> AbstractContextManager[Steered]:
+    """Return a simulation with the arithmetic of a run."""
     from gossamer.twin_sim.steered import steered  # Other comparisons need not load the engines.
 
-    return steered(job)
+    if run.info["engine"] != "torch":
+        return steered(job, steering)
+    return steered(replace(job), steering, "torch", run.info["facts"].get("threads"))  # A job holds its nodes' modules.
 
 
 @contextmanager
@@ -91,15 +122,16 @@ def _weights_of_draft(draft: Recorded, rounds: int) -> Iterator[RoundWeights]:
         job = _job_of(draft)
     except GossamerError as error:
         what = (
-            f"lacks the weights of each round, which a run keeps only up to {ROUND_WEIGHTS_MIB_MAX} MiB, so it must be "
-            f"simulated again: {error}"
+            f"lacks the weights of each round, which a run keeps only up to {ROUND_WEIGHTS_MIB_MAX} MiB and without "
+            f"model.module, so it must be simulated again: {error}"
         )
         raise RunError(what, str(draft.folder)) from error
     with _temporary_weights(draft) as computed:
-        with _simulation(job) as simulation:
+        with _simulation(draft, job) as simulation:
             for number in range(rounds):
-                _check_repeated(draft, number, simulation.step())
-                computed.write(number, simulation.weights())
+                rows, weights = simulation.step()
+                _check_repeated(draft, number, rows)
+                computed.write(number, weights)
         yield computed
 
 
@@ -109,11 +141,15 @@ def _temporary_weights(run: Recorded) -> Iterator[RoundWeights]:
         yield RoundWeights.in_folder(Path(folder), run.experiment)
 
 
-def _check_repeated(run: Recorded, number: int, crcs: list[int]) -> None:
+def _check_repeated(run: Recorded, number: int, rows: Sequence[Row]) -> None:
     """Raise RunError unless a simulation has the weights that a run recorded."""
+    crcs = [row["weights_crc"] for row in rows]
     if (nodes := np.flatnonzero(run.columns["weights_crc"][number] != crcs)).size:
         what = f"a simulation of its experiment has other weights in round {number}, node {nodes[0]}"
-        raise RunError(what, str(run.folder), "run it again, without lost nodes, secret noise or unseeded draws")
+        fix = "run it again, without lost nodes, secret noise or unseeded draws"
+        if _arithmetic(run):
+            fix = f"compare on the machine that ran it, or {fix}"
+        raise RunError(what, str(run.folder), fix)
 
 
 class _Copy:
@@ -123,10 +159,15 @@ class _Copy:
     """
 
     def __init__(
-        self, start: Callable[[], Steered], wanted: RoundWeights, found: RoundWeights, index: int, disturbed_from: int
+        self,
+        start: Callable[[Steering], Steered],
+        follow: Steering,
+        found: RoundWeights,
+        index: int,
+        disturbed_from: int,
     ) -> None:
-        self._simulation = cache(start)
-        self._wanted = wanted
+        self._simulation = cache(lambda: start(self._steer))
+        self._follow = follow
         self._found = found
         self._pair, self._is_opposite = divmod(index, 2)
         self._disturbed_from = disturbed_from
@@ -135,9 +176,11 @@ class _Copy:
         """Run the missing rounds up to `last`, and yield the gaps to the undisturbed port after each."""
         simulation = self._simulation()
         for number in range(simulation.rounds_done, last + 1):
-            start = self._wanted.read(number - 1) if number else simulation.weights()
-            simulation.step(self._disturbed(start, number) if number >= self._disturbed_from else start)
-            yield _gaps(simulation.weights(), self._found.read(number))
+            yield _gaps(simulation.step()[1], self._found.read(number))
+
+    def _steer(self, number: int, present: Callable[[], F32]) -> F32 | None:
+        start = self._follow(number, present) if number else present()
+        return start if start is None or number < self._disturbed_from else self._disturbed(start, number)
 
     def _disturbed(self, weights: F32, number: int) -> F32:
         """Disturb all nodes alike, which keeps ties between them, and opposite to the other copy of the pair."""
@@ -148,12 +191,18 @@ class _Copy:
 class _Checker:
     """Hold a port against a draft. Gaps are absolute differences [P, N], as shares of each node's largest weight."""
 
-    def __init__(self, port: Recorded, wanted: RoundWeights, stack: ExitStack) -> None:
+    def __init__(
+        self, draft: Recorded, port: Recorded, wanted: RoundWeights, tolerance: float, stack: ExitStack
+    ) -> None:
         job = _job_of(port)
+        self._draft = draft
+        self._tolerance = tolerance
         self._port = port
         self._wanted = wanted
         self._found = stack.enter_context(_temporary_weights(port))
-        self._start: Callable[[], Steered] = lambda: stack.enter_context(_simulation(job))
+        self._start: Callable[[Steering | None], Steered] = lambda steering: stack.enter_context(
+            _simulation(port, job, steering)
+        )
         self._tensors = [(name, place) for name, place in port.experiment.network.tensors if place.stop > place.start]
         self._early_copies = self._copies(disturbed_from=0)
         self._late_copies: list[_Copy] = []
@@ -163,23 +212,43 @@ class _Checker:
 
     def check(self, rounds: int) -> tuple[Parting | None, PortCheck]:
         """Return the first difference that rounding does not explain, and the figures. Raises GossamerError."""
-        repeating, following = self._start(), self._start()
+        repeating, following = self._start(None), self._start(self._follow)
         largest, sensitive = 0.0, 0
         for number in range(rounds):
-            _check_repeated(self._port, number, repeating.step())
-            following.step(self._wanted.read(number - 1) if number else None)
-            found = following.weights()
+            _check_repeated(self._port, number, repeating.step()[0])
+            rows, found = following.step()
             self._found.write(number, found)
             gaps = _gaps(found, self._wanted.read(number))
             if (differing := np.flatnonzero(~self._is_rounding(number, gaps))).size:
                 node = int(differing[0])
                 self._check_stable(number, node)
                 tensor = next(name for name, place in self._tensors if gaps[:, node].argmax() < place.stop)
-                return Parting(number, node, tensor, len(differing)), PortCheck(float(gaps[:, node].max()), sensitive)
+                check = PortCheck(float(gaps[:, node].max()), sensitive, tolerance=self._tolerance)
+                return Parting(number, node, tensor, len(differing)), check
             self._previous = gaps.max(axis=0)
+            errors = np.where(self._previous <= self._tolerance, self._loss_errors(number, rows), 0)
+            if (differing := np.flatnonzero(errors > _LOSS_TOLERANCE)).size:
+                node = int(differing[0])
+                check = PortCheck(float(errors[node]), sensitive, tolerance=self._tolerance)
+                return Parting(number, node, "test_loss", len(differing)), check
             largest = max(largest, float(self._previous.max()))
-            sensitive += int((self._previous > PORT_TOLERANCE).sum())
-        return None, PortCheck(largest, sensitive)
+            sensitive += int((self._previous > self._tolerance).sum())
+        return None, PortCheck(largest, sensitive, tolerance=self._tolerance)
+
+    def _follow(self, number: int, present: Callable[[], F32]) -> F32 | None:
+        """Return the draft's weights before a round. Free-running nodes may run beyond the rounds that are compared."""
+        return self._wanted.read(number - 1) if 0 < number < min(self._draft.rounds, self._port.rounds) else None
+
+    def _loss_errors(self, number: int, rows: Sequence[Row]) -> F64:
+        """Return how far each node's test loss is from the one that PyTorch computed in place of the core."""
+        columns = self._draft.columns
+        if self._draft.info["engine"] != "torch" or "predict" in (self._draft.experiment.model.rule_hooks or ()):
+            return np.zeros(len(rows))
+        found, wanted = table_of([rows], "test_loss")[0], columns["test_loss"][number]
+        tested = columns["test_count"][number]
+        is_alike = (tested > 0) & (tested == table_of([rows], "test_count")[0])
+        with np.errstate(invalid="ignore"):  # A loss may have overflowed.
+            return np.where(is_alike, np.abs(found - wanted) / np.maximum(np.abs(wanted), 1), 0)
 
     def _check_stable(self, number: int, node: int) -> None:
         """Raise RunError if rounding had already moved a node so far that a difference shows no mistake."""
@@ -191,12 +260,12 @@ class _Checker:
             raise RunError(what, mend="compare them with plain SGD, 32 bits, a lower rate or fewer rounds")
 
     def _copies(self, disturbed_from: int) -> list[_Copy]:
-        return [_Copy(self._start, self._wanted, self._found, index, disturbed_from) for index in range(_COPIES)]
+        return [_Copy(self._start, self._follow, self._found, index, disturbed_from) for index in range(_COPIES)]
 
     def _is_rounding(self, number: int, gaps: F64) -> Bool:
         """Tell for each node whether its gaps are within the tolerance, or like those of disturbed copies."""
         largest = gaps.max(axis=0)
-        is_rounding: Bool = largest <= PORT_TOLERANCE
+        is_rounding: Bool = largest <= self._tolerance
         if not is_rounding.all():
             is_bounded = largest <= self._largest_bound(number, largest.max())
             is_rounding |= is_bounded & self._has_small_medians(number, np.where(is_rounding, 0, gaps))
@@ -223,8 +292,8 @@ class _Checker:
         present = np.zeros_like(medians)
 
         def is_small() -> Bool:
-            moved = np.where(self._previous > _DRIFT, self._farthest_medians[:, None], present)
-            return np.asarray((medians <= _MEDIAN_TOLERANCE + _MARGIN * moved).all(axis=0))
+            moved = np.where(self._previous > _DRIFT_SHARE * self._tolerance, self._farthest_medians[:, None], present)
+            return np.asarray((medians <= _MEDIAN_SHARE * self._tolerance + _MARGIN * moved).all(axis=0))
 
         for copy in self._late_copies:
             if is_small().all():

@@ -62,3 +62,4 @@ def test_pytorch_agrees_with_the_core(name, tmp_path):
     np.testing.assert_allclose(own.weights(), core.weights(), atol=2e-5)
     for column in ("train_loss", "val_loss", "test_loss", "bytes_sent", "messages_merged", "diverged"):
         np.testing.assert_allclose(own.columns[column], core.columns[column], rtol=1e-4, err_msg=column)
+    assert gs.compare(core, own).agree

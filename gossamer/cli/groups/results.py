@@ -61,7 +61,7 @@ def compare(
     """Check whether runs are identical, bit for bit.
 
     If one run had an algorithm in plain Python and the other its translation to C, they only need to agree within a
-    tolerance. The exit code is 1 if the runs differ.
+    tolerance. So do a run of the engine torch and another run of its experiment. The exit code is 1 if the runs differ.
     """
     from gossamer.cli._compare import compare_runs
     from gossamer.cli.judge import aside, describe_comparisons, print_object

@@ -50,7 +50,7 @@ EqualTo = Annotated[
     typer.Option(
         metavar="RUN",
         help="Exit with code 4 unless the result is identical to this run. If only one of them had an algorithm in"
-        " plain Python, a tolerance applies.",
+        " plain Python or the engine torch, a tolerance applies.",
         callback=opened,
         show_default=False,
     ),
