@@ -40,9 +40,10 @@ def describe_run(run: Recorded) -> dict[str, Any]:
         "references": run.references,
         "bytes_sent": run.bytes_sent,
         "seconds": run.info["seconds"],
+        "airtime_s": None if run.airtime_s is None else run.airtime_s.tolist(),
         **_describe_cost(run.cost),
         "untranslated": run.untranslated,
-        **({"untranslated_note": untranslated_note(run.untranslated)} if run.untranslated else {}),
+        **({"untranslated_note": untranslated_note(run.untranslated, run.experiment)} if run.untranslated else {}),
         "warnings": run.warnings,
     }
 

@@ -27,6 +27,7 @@ from gossamer.experiment.lost_nodes import forget_written_default
 from gossamer.experiment.measured_radio import measured_frame_loss
 from gossamer.experiment.measurements import other_clock
 from gossamer.experiment.module_section import complete_module, unfit_for_torch, with_rule_hooks
+from gossamer.experiment.module_time import unfit_without_cycles
 from gossamer.experiment.own_rules import CODE_KEYS, OwnRules
 from gossamer.experiment.public_rows import check_arrays_exist
 from gossamer.experiment.radio_choice import settle_radio
@@ -159,6 +160,8 @@ class _Loader(OtherLoader):
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):
                 self._note(*finding)
             for finding in (*unfit_for_attack(experiment), *unfit_for_torch(experiment)):
+                self._note(*finding)
+            for finding in unfit_without_cycles(experiment):
                 self._note(*finding)
             for finding in (*unfit_for_burst(experiment), *ignored_limits(experiment), *check_statistics(experiment)):
                 self._note(*finding)

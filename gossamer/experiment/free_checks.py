@@ -20,7 +20,7 @@ FREE_POLICIES: Final = ("gist", "dpsgd", "epidemic", "topk", "local")  # whose m
 BY_SECONDS: Final = ("trace", "absent", "up_s", "down_s")  # the options of [churn] that rounds know nothing of
 _OWN_SPEED: Final = 'remove it and set radio.throughput_kbps, or choose separate links with radio.kind = "none"'
 _ONLY_FREE: Final = {
-    "time": ("cycles_per_instruction", "wait_messages", "wait_s"),
+    "time": ("cycles_per_instruction", "step_s", "wait_messages", "wait_s"),
     "radio": ("sense_m", "neighbours"),
     "field": ("speed_mps", "pause_s"),
     "duty": tuple(DutySection.model_fields),

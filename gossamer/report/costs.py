@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossamer.experiment.module_time import UNPRICED
 from gossamer.report._assets import COLORS
 from gossamer.report._chart import Series, measured_chart, scale_note, spread
 from gossamer.report.comparing import run_mark
@@ -18,7 +19,7 @@ from gossamer.report.markup import grid
 from gossamer.report.numbers import score_writer
 from gossamer.report.tally import Tally
 from gossamer.results.moments import courses
-from gossamer.results.recorded import history_of
+from gossamer.results.recorded import Recorded, history_of
 from gossamer.spec.metric import Metric
 from gossamer.timing import Cost
 from gossamer.timing.cost import capacities_j
@@ -76,11 +77,23 @@ def cost_charts(
 
 def cost_section(tallies: Sequence[Tally], points: int) -> str:
     """Return charts and tables of the finished runs; pricing a growing one would slow its live page down."""
-    priced = [
-        (number, tally, cost)
-        for number, tally in enumerate(tallies)
-        if tally.run.info.get("finished") and (cost := tally.run.cost) is not None
-    ]
+    finished = [(number, tally) for number, tally in enumerate(tallies) if tally.run.info.get("finished")]
+    priced = [(number, tally, cost) for number, tally in finished if (cost := tally.run.cost) is not None]
+    return _priced_section(priced, points, is_alone=len(tallies) == 1) + _airtime_section(finished)
+
+
+def _airtime_section(finished: Sequence[tuple[int, Tally]]) -> str:
+    """Return the table of the runs whose computing is not modelled."""
+    rows = {
+        run_mark(tally.name, number): {"airtime": duration(own_s.mean()), "longest airtime": duration(own_s.max())}
+        for number, tally in finished
+        if tally.run.cost is None and (own_s := tally.run.airtime_s) is not None
+    }
+    note = f"{MODELLED} The mean over the nodes, and the longest of any node. Unlike these, {UNPRICED}."
+    return f"<h2>Airtime (modelled)</h2>{_table(note, 'run', rows)}" if rows else ""
+
+
+def _priced_section(priced: Sequence[tuple[int, Tally, Cost]], points: int, *, is_alone: bool) -> str:
     if not priced:
         return ""
     metric = priced[0][1].run.metric
@@ -110,9 +123,9 @@ def cost_section(tallies: Sequence[Tally], points: int) -> str:
         if cost.origins is not None:
             names_by_note.setdefault(str(cost.origins), []).append(tally.name)
     for text, names in names_by_note.items():
-        name = f"{', '.join(names)}: " if len(tallies) > 1 else ""
+        name = "" if is_alone else f"{', '.join(names)}: "
         tables += f'<p class="card note">{escape(name + text)}.</p>'
-    if len(tallies) == 1:
+    if is_alone:
         cost = priced[0][2]
         listed = np.sort(np.argsort(-cost.spent_j[-1], kind="stable")[:_NODES_LISTED]).tolist()
         note = "By node." if len(listed) == len(cost.mean_ma) else f"The {len(listed)} nodes that spend the most."
@@ -129,6 +142,18 @@ def _charge_chart(priced: Sequence[tuple[int, Tally, Cost]], points: int, note: 
             left = np.maximum(1 - cost.spent_j / capacities_j(tally.run.experiment), 0)
             series.append(Series.of(tally.name, number % COLORS, left, points))
     return measured_chart("Charge of the batteries", note, series, lambda share: f"{share:.0%}")
+
+
+def run_cost_lines(run: Recorded) -> list[str]:
+    """Say in a few lines what is modelled of a run's cost, which may be only its airtime, or nothing."""
+    if run.cost is not None:
+        return cost_lines(run.cost)
+    if run.airtime_s is None:
+        return []
+    lines = [f"modelled, not measured: {duration(run.airtime_s.mean())} of airtime per node"]
+    if (step_s := run.experiment.time.step_s) is not None:
+        lines.append(f"  the run lasted {duration(run.at_s.max())} of virtual time, with time.step_s = {step_s:g}")
+    return lines
 
 
 def cost_lines(cost: Cost) -> list[str]:

@@ -75,7 +75,9 @@ def _figures_table(runs: Sequence[Recorded], comparisons: Sequence[Comparison], 
         for row, cost in zip(rows[1:], costs, strict=True):
             row.append("-" if cost is None else significant(cost.seconds))
     notes = [f"note: {run.folder}: {text}" for run in runs if run.cost is not None for text in run.cost.notes]
-    drafts = [f"note: {run.folder}: {untranslated_note(run.untranslated)}" for run in runs if run.untranslated]
+    drafts = [
+        f"note: {run.folder}: {untranslated_note(run.untranslated, run.experiment)}" for run in runs if run.untranslated
+    ]
     return "\n".join([*aligned(rows, left={0, 1, 4}), *drafts, *(notes if with_notes else ())])
 
 

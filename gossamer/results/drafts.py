@@ -1,4 +1,4 @@
-"""What is special about the run of a draft, a class that ran as ordinary Python because it cannot be translated."""
+"""What is special about the run of a draft, a model or a class that ran in Python because nodes cannot run it."""
 
 from __future__ import annotations
 
@@ -18,12 +18,15 @@ ROUND_WEIGHTS_MIB_MAX: Final = 128
 _STORED: Final = np.dtype("<f4")
 
 
-def untranslated_note(names: Sequence[str]) -> str:
-    """Say what the results of classes that ran as ordinary Python leave out."""
+def untranslated_note(names: Sequence[str], experiment: Experiment) -> str:
+    """Say what the results leave out if the model or rule classes ran as ordinary Python."""
     them, their = ("them", "their") if len(names) > 1 else ("it", "its")
+    how, left_out = "as ordinary Python", f"the modelled time leaves out {their} own computing"
+    if experiment.model.needs_torch:
+        how, left_out = "in Python and PyTorch", "no seconds or joules are modelled"
     return (
-        f"{' and '.join(names)} ran as ordinary Python, so boards cannot run {them} yet, and the modelled time leaves "
-        f"out {their} own computing; `gossamer experiment check` lists what must change"
+        f"{' and '.join(names)} ran {how}, so boards cannot run {them} yet, and {left_out}; "
+        "`gossamer experiment check` lists what must change"
     )
 
 

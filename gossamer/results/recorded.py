@@ -50,7 +50,7 @@ from gossamer.spec.metric import ACCURACY, Metric
 from gossamer.system import quoted
 from gossamer.timing import Cost
 from gossamer.timing.accounts import RoundsUntil
-from gossamer.timing.cost import cost_of
+from gossamer.timing.cost import airtime_of, cost_of
 from gossamer.timing.network import Counts
 from gossamer.timing.workload import Workload
 from gossamer.util.formats import check_format
@@ -67,6 +67,7 @@ WORKLOAD: Final = "workload.json"
 MODEL: Final = "model.npz"
 SAME_SAMPLES: Final = "same_samples"  # in run.json: the last revision that has read the same samples from the data
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
+_INCIDENTAL: Final = (("train", "device"), ("model", "layout"), ("model", "rule_hooks"))
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
     "place": str,
@@ -155,7 +156,7 @@ class Recorded:
 
     @property
     def untranslated(self) -> tuple[str, ...]:
-        """The names of the classes that ran as ordinary Python, which boards cannot run yet."""
+        """What ran as ordinary Python, and boards cannot run yet: `the model`, and the names of rule classes."""
         names = self.info.get("untranslated")
         return tuple(map(str, names)) if isinstance(names, list) else ()
 
@@ -253,9 +254,22 @@ class Recorded:
     def cost(self) -> Cost | None:
         """The modelled seconds, joules, airtime, flash wear and battery life of the recorded rounds.
 
-        None for a fleet, for free-running nodes in real time or before version 0.14, and for a run of a version before
-        0.5 until it is resumed. Raises RunError if the run's `workload.json` is damaged.
+        None if the model or its loss needs PyTorch, for a fleet, for free-running nodes in real time or before version
+        0.14, and for a run of a version before 0.5 until it is resumed. Raises RunError if the run's `workload.json` is
+        damaged.
         """
+        usage = self._usage()
+        return None if usage is None else cost_of(self.experiment, *usage)
+
+    @cached_property
+    def airtime_s(self) -> NDArray[np.float64] | None:
+        """The modelled time for which each node transmits, [N]. Unlike `cost`, a run with a PyTorch module has it."""
+        if self.cost is not None:
+            return self.cost.airtime_s
+        usage = self._usage()
+        return None if usage is None else airtime_of(self.experiment, *usage)
+
+    def _usage(self) -> tuple[Workload, Counts] | None:
         path = self.folder / WORKLOAD
         if not self.rounds or self.in_real_time or not path.exists():
             return None
@@ -268,8 +282,7 @@ class Recorded:
         if workload is None:
             raise RunError("is damaged", str(path), "restore it, or repeat the run's command with --resume to write it")
         at_s = self.at_s if self.experiment.experiment.pace == "free" else None
-        counts = Counts.of(self.columns, self.extra, workload, at_s, self.states_s)
-        return cost_of(self.experiment, workload, counts)
+        return workload, Counts.of(self.columns, self.extra, workload, at_s, self.states_s)
 
     def at(self, seconds: float) -> Moment:
         """Return each node's latest score, rounds, bytes and joules so many seconds after the first round began.
@@ -495,8 +508,9 @@ def as_begun(experiment: Experiment, folder: Path) -> Experiment:
 def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
     """Return the options in which two experiments differ: key -> both values, None where absent.
 
-    Those of [emu], [hil] and [metrics] are left out: how nodes are run and watched makes no other experiment. Nor does
-    where a file of data lies, since its digest says what is in it, or a default that follows from other options.
+    Those of [emu], [hil] and [metrics], and `train.device`, are left out: how nodes are run and watched makes no other
+    experiment. Nor does where a file of data lies, since its digest says what is in it, or a value that follows from
+    other options.
     """
     experiments = a.with_defaults(), b.with_defaults()
     first, second = (_compared(one.values()) for one in experiments)
@@ -514,7 +528,7 @@ def _compared(values: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
         f"{section}.{key}": value
         for section, options in values.items()
         for key, value in told_apart(options, section).items()
-        if section not in ("emu", "hil", "metrics") and (section, key) not in _PLACES
+        if section not in ("emu", "hil", "metrics") and (section, key) not in (*_PLACES, *_INCIDENTAL)
     }
 
 

@@ -13,10 +13,12 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, ranges
 from gossamer.experiment.attack import check_trusted
+from gossamer.experiment.idle import idle_on_engine
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
-from gossamer.report import accuracy_text, cost_lines, write_report
+from gossamer.report import accuracy_text, write_report
+from gossamer.report.costs import run_cost_lines
 from gossamer.results.classes import stored_class_scores
 from gossamer.results.constant import constant_score
 from gossamer.results.drafts import untranslated_note
@@ -139,6 +141,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
     tracker = reach(request.track)
     is_done = resumed is not None and request.on != "sim" and _needs_no_round(resumed, experiment, request.stop_at)
     engine = "native" if is_done else choose_engine(request, resumed, experiment, watcher)
+    idle = idle_on_engine(experiment, engine).values()
     _note_rules(experiment, engine, watcher)
     if not is_done and (problems := place_misfits(job, request.on)):
         raise ExperimentError(problems)
@@ -160,7 +163,7 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
             if job.privacy is not None:
                 recorder.note_privacy(guarantee_of(job, is_new=resumed is None))
                 watcher.say(job.privacy.describe())
-            for warning in (untold := [*request.untold, *privacy_warnings(job)]):
+            for warning in (untold := [*request.untold, *privacy_warnings(job), *idle]):
                 watcher.warn(warning)
             recorder.note_test_rows(job.test_rows)
             recorder.note_untranslated(job.untranslated)
@@ -344,7 +347,7 @@ def choose_engine(request: RunRequest, resumed: Path | None, experiment: Experim
             check_boards(request.bench, experiment)
         return "native"
     free = experiment.experiment.pace == "free"
-    if request.engine == "numpy" and free:
+    if request.engine == "numpy" and free and not experiment.model.needs_torch:
         mend = "use --engine native, or --on host or emu"
         raise GossamerError("free-running nodes need the native engine", "--engine numpy", mend)
     from gossamer import native
@@ -353,8 +356,8 @@ def choose_engine(request: RunRequest, resumed: Path | None, experiment: Experim
     if engine == "auto" and resumed is not None:
         engine = recorded_engine(resumed)
     if experiment.model.needs_torch and engine not in ("auto", "torch"):
-        what = "cannot compute a PyTorch module, or the loss of a rule class"
-        raise GossamerError(what, f"--engine {engine}", "remove the option")
+        what = "cannot compute a PyTorch module, or a rule class that uses one"
+        raise GossamerError(what, f"--engine {engine}", "remove the option, or choose torch")
     if engine == "torch" or experiment.model.needs_torch:
         from gossamer.models.modules.loading import require_torch
 
@@ -413,10 +416,10 @@ def _conclude(run: Run, watcher: Watcher) -> None:
     for event in read_events(folder):
         if event.get("event") in _TOLD_AGAIN:
             watcher.conclude(in_words(event["round"], event["event"], event))
-    for line in cost_lines(run.cost) if run.cost is not None else ():
+    for line in run_cost_lines(run):
         watcher.conclude(line)
     if run.untranslated:
-        watcher.conclude(untranslated_note(run.untranslated))
+        watcher.conclude(untranslated_note(run.untranslated, run.experiment))
     for text in run.cost.notes if run.cost is not None else ():
         watcher.say(f"note: {text}")
     for text in run.warnings:

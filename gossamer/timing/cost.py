@@ -14,6 +14,7 @@ from gossamer.errors import RunError
 from gossamer.experiment import Experiment, drains, ranges
 from gossamer.experiment.origins import Origins, emulated_obstacles, origins_of
 from gossamer.network import Timetable
+from gossamer.place import STATES
 from gossamer.timing.accounts import Accounts, RoundsUntil
 from gossamer.timing.billing import affordable_joules, bill
 from gossamer.timing.clock import Clock, Rounds, checkpoint_sectors
@@ -136,11 +137,21 @@ class Cost:
         return float(self.elapsed_s[rounds - 1]), float(self.spent_j[rounds - 1].sum())
 
 
+def airtime_of(experiment: Experiment, workload: Workload, counts: Counts) -> F64 | None:
+    """Return `Cost.airtime_s`, which needs no model of computing; None if a free run has not recorded it."""
+    if counts.at_s is not None:
+        return None if counts.states_s is None else counts.states_s[:, :, STATES.index("airtime")].sum(axis=0)
+    exchange = Clock(experiment, workload).network.exchange(counts, np.zeros(counts.present.shape), 0)
+    return exchange.airtime_s.sum(axis=0)
+
+
 def cost_of(experiment: Experiment, workload: Workload, counts: Counts) -> Cost | None:
     """Price the rounds of a run, of which there is at least one.
 
-    Return None for a free run whose rows do not say how the nodes spent their time.
+    Return None if the model needs PyTorch, and for a free run whose rows do not say how the nodes spent their time.
     """
+    if experiment.model.needs_torch:
+        return None
     capacity_j, sectors = capacities_j(experiment), checkpoint_sectors(workload)
     clock = Clock(experiment, workload)
     if counts.at_s is None:

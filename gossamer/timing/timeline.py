@@ -2,6 +2,8 @@
 
 A node has two tasks in a round. From ROUND to DONE, it trains, validates and sends. From COMMIT to METRICS, it pays
 for the frames that it has received, merges, and writes its checkpoint. The experimenter's test takes no time.
+
+If the model needs PyTorch, only local steps take time, each `time.step_s`.
 """
 
 from __future__ import annotations
@@ -57,6 +59,9 @@ class Timeline:
         factors = slowness(experiment) * experiment.time.cycles_per_instruction
         self._cycle_s: list[float] = (factors / (np.array(experiment.clocks_mhz()) * 1e6)).tolist()
         self._flash_s: list[float] = checkpoint_s(experiment, workload).tolist()
+        self._step_s: list[float] | None = None
+        if experiment.model.needs_torch and experiment.time.step_s is not None:
+            self._step_s = (factors * experiment.time.step_s).tolist()
         self._is_checkpoint_due = experiment.time.is_checkpoint_due
         self._slowdowns = experiment.slowdowns()
         # What each node's newest tasks were charged.
@@ -79,8 +84,13 @@ class Timeline:
         """
         prices = self._prices[node]
         slowdown = self._slowdown(node, round_) if self._slowdowns else 1.0
+        steps = prices.steps if local_steps is None else local_steps
+        if self._step_s is not None:
+            if type_ != _ROUND:
+                return 0.0
+            self._training_s[node] = slowdown * max(steps, 1) * self._step_s[node]  # A report at 0 s means absence.
+            return self._training_s[node]
         if type_ == _ROUND:
-            steps = prices.steps if local_steps is None else local_steps
             if instructions is None:
                 sent_bytes = sum([wire_bytes(frame) for frame in answers if frame[1] >= DATA_TYPE_MIN])
                 cycles = steps * prices.step + prices.before + sent_bytes * prices.byte_sent
@@ -125,7 +135,7 @@ class Timeline:
         return float(received_bytes * prices.byte_received + prices.after + merged * prices.message_merged)
 
     def _saving_s(self, node: int, round_: int) -> float:
-        return self._flash_s[node] if self._is_checkpoint_due(round_ + 1) else 0.0
+        return self._flash_s[node] if self._step_s is None and self._is_checkpoint_due(round_ + 1) else 0.0
 
     def _slowdown(self, node: int, round_: int) -> float:
         factors = (slow.factor for slow in self._slowdowns if node in slow.nodes and slow.first <= round_ < slow.end)

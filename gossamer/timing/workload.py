@@ -37,7 +37,8 @@ _ACTIVITY_OF: Final = {
 class Workload:
     """Hold arrays [N]. They do not depend on [radio], and on [time] and [energy] only through the table of cycles.
 
-    Costs are in cycles unless named, and include the corrections of `time.measured`.
+    Costs are in cycles unless named, and include the corrections of `time.measured`. If the model needs PyTorch, they
+    are unknown and stored as 0: only the steps and the messages count, and there is no `Cost`.
     """
 
     steps: F64  # planned local steps per round
@@ -63,8 +64,6 @@ class Workload:
 
         This rehearses the rules, so a run does it once and passes the result on.
         """
-        if job.experiment.model.needs_torch:
-            return None
         try:
             return cls.rehearsed(job)
         except RulesFaultError:
@@ -73,7 +72,20 @@ class Workload:
     @classmethod
     def rehearsed(cls, job: Job) -> Self:
         """Do the same, but raise RulesFaultError if the rules fail."""
-        return cls(**_board_columns(job), oversize_bytes=oversize_bytes(job))
+        number = job.experiment.time.cycle_table_number
+        costs = board_costs(job, number, BriefRehearsal.of(job))
+        traffic, to_each, to_some = typical_traffic(costs)
+        nodes, settings = len(job.shards), costs.settings
+        columns = {item.name: np.zeros(nodes) for item in fields(cls)} | {
+            "steps": job.local_steps.astype(np.float64),
+            "chooses_steps": np.full(nodes, float(chooses_steps(job.experiment))),
+            "to_each": np.full(nodes, float(to_each)),
+            "to_some": np.full(nodes, float(to_some)),
+            "trips": np.full(nodes, 1.0 + (settings.pulls_parts or settings.policy is PolicyKind.FEDAVG)),
+        }
+        if not job.experiment.model.needs_torch:
+            columns |= _board_columns(costs, board_table(number), traffic)
+        return cls(**columns)
 
     def stored(self) -> dict[str, Any]:
         """Return JSON values: one number for an array whose nodes are all alike."""
@@ -90,12 +102,10 @@ class Workload:
         return cls(*arrays) if np.isfinite(np.asarray(arrays)).all() else None
 
 
-def _board_columns(job: Job) -> dict[str, F64]:
-    number = job.experiment.time.cycle_table_number
-    costs, table = board_costs(job, number, BriefRehearsal.of(job)), board_table(number)
+def _board_columns(costs: Costs, table: Table, traffic: Traffic) -> dict[str, F64]:
+    job = costs.job
     nodes = len(job.shards)
     methods = [job.roles.of(node) for node in range(nodes)]
-    traffic, to_each, to_some = typical_traffic(costs)
     validated = [held_out(costs.settings, len(labels)) for _, labels in job.shards]
     by_method = {method: replace(costs, method=method) for method in set(methods)}
     prices = {method: _prices(own, table, traffic, round(sum(validated) / nodes)) for method, own in by_method.items()}
@@ -108,13 +118,9 @@ def _board_columns(job: Job) -> dict[str, F64]:
     columns["before"] += columns.pop("sample_validated") * validated
     waits_s, steps = memory_wait_s(job, tested=False), job.local_steps.astype(np.float64)
     return columns | {
-        "steps": steps,
-        "chooses_steps": np.full(nodes, float(chooses_steps(job.experiment))),
         "step_wait_s": waits_s[:, _TRAIN] / np.maximum(steps, 1),
         "round_wait_s": waits_s.sum(axis=1) - waits_s[:, _TRAIN],
-        "to_each": np.full(nodes, float(to_each)),
-        "to_some": np.full(nodes, float(to_some)),
-        "trips": np.full(nodes, 1.0 + (costs.settings.pulls_parts or costs.settings.policy is PolicyKind.FEDAVG)),
+        "oversize_bytes": oversize_bytes(job),
     }
 
 

@@ -206,9 +206,13 @@ def run(
             help="The backend: the simulator (sim), native firmware processes (host), emulators (emu) or boards (hil)."
         ),
     ] = Where.SIM,
-    engine: Annotated[Engine, typer.Option(help="The simulator's engine. auto selects the fastest available.")] = (
-        Engine.AUTO
-    ),
+    engine: Annotated[
+        Engine,
+        typer.Option(
+            help="The simulator's engine. auto selects the fastest available, or torch if only PyTorch can compute the"
+            " model or its loss."
+        ),
+    ] = (Engine.AUTO),
     set_: Overrides = None,
     out: Annotated[
         Path | None,

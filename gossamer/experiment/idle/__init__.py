@@ -13,7 +13,7 @@ from itertools import chain
 from typing import Final
 
 from gossamer.experiment.idle.classes import in_classes
-from gossamer.experiment.idle.findings import Idle, value_of
+from gossamer.experiment.idle.findings import Idle, if_given, value_of
 from gossamer.experiment.idle.graphs import in_graph
 from gossamer.experiment.idle.lengths import after_the_end
 from gossamer.experiment.idle.sections import in_sections
@@ -27,6 +27,12 @@ def idle_options(experiment: Setup) -> dict[str, str]:
     return _warnings(
         chain(in_graph(experiment), in_classes(experiment), in_sections(experiment), after_the_end(experiment))
     )
+
+
+def idle_on_engine(experiment: Setup, engine: str) -> dict[str, str]:
+    """Do the same for the options that only another engine than this one reads."""
+    why = "without the engine torch"
+    return {} if engine == "torch" else _warnings(if_given(experiment, "train", "device", why, "choose that engine"))
 
 
 def idle_in_fleet(rules: Setup) -> dict[str, str]:

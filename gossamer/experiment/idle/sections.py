@@ -38,8 +38,20 @@ def in_sections(e: Setup) -> Iterator[Idle]:
         yield from if_given(e, "link", "burst_frames", "without losses", "set link.loss above 0")
     if not e.faults.event:
         yield from if_given(e, "faults", "groups", "without events", "add a [[faults.event]]")
+    yield from _in_time_model(e)
     if e.emu.backend == "process":
         yield from if_given(e, "emu", "memory_mib cpus image", "without containers", 'set emu.backend = "docker"')
+
+
+def _in_time_model(e: Setup) -> Iterator[Idle]:
+    if not e.model.needs_torch:
+        yield from if_given(e, "time", "step_s", "with a model that nodes can compute, whose steps are modelled")
+        return
+    why = "with a model in PyTorch, whose time and energy are not modelled"
+    yield from if_given(e, "time", "clock_mhz cycle_table", why)
+    yield from if_given(e, "energy", "wait volts power", why)
+    if e.experiment.pace == "lockstep":
+        yield from if_given(e, "time", "slowest spread round_every_s", why, 'choose experiment.pace = "free"')
 
 
 def takes_one_step(e: Setup) -> bool:

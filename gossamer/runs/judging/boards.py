@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from gossamer.errors import GossamerError
+from gossamer.experiment.module_time import UNPRICED
 from gossamer.record import Run, RunReader
 from gossamer.runs.judging.verdict import Check, Verdict
 from gossamer.util.obstacle import OF_EXPERIMENTS, Obstacle
@@ -22,7 +23,7 @@ _SUBJECTS: Final = {
     "radio": "the radio's speed",
     "battery": "batteries",
     "firmware": "settings that the firmware lacks",
-    "draft": "classes that run only as Python",
+    "draft": "models and classes that run only as Python",
 }
 _OF_EXPERIMENTS: Final = tuple(_SUBJECTS[name] for name in OF_EXPERIMENTS)
 
@@ -61,6 +62,8 @@ def require_fit(subject: str, obstacles: Sequence[Obstacle], accepted: Sequence[
 
 def obstacles_in_rounds(run: Run) -> list[Obstacle]:
     """Return the findings in a run's modelled times. Of an unfinished run, only those that cannot go away count."""
+    if run.experiment.model.needs_torch:
+        return [Obstacle("period", f"the rounds' period and the radio were not checked, because {UNPRICED}")]
     if run.cost is None:
         return [Obstacle("period", _UNPRICED)]
     return [obstacle for obstacle in run.cost.obstacles if obstacle.is_final or run.is_finished]

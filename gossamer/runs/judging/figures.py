@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from gossamer.experiment.module_time import UNPRICED
 from gossamer.runs.judging.thresholds import Thresholds, flag
 from gossamer.runs.judging.verdict import Check
 from gossamer.spec.metric import Metric
@@ -27,6 +28,7 @@ class Figures:
     joules: float
     is_reached: bool  # Whether `until` was reached, in a study by all seeds.
     unreached_in: str = ""  # The seeds that never reached `until`, in words.
+    needs_torch: bool = False  # Then there is no cost.
 
 
 def check_figures(figures: Figures, thresholds: Thresholds) -> Iterator[Check]:
@@ -54,6 +56,8 @@ def _check_score(figures: Figures, option: str, limit: float) -> Check:
 
 
 def _check_cost(figures: Figures, option: str, limit: float, cost: float, unit: str) -> Check:
+    if figures.needs_torch:
+        return Check(option, False, f"{option} cannot be checked, because {UNPRICED}", None, limit)
     if not figures.has_cost:
         message = f"{option} cannot be checked, because this run has no modelled cost; use --on sim"
         return Check(option, False, message, None, limit)

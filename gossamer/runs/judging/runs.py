@@ -145,7 +145,17 @@ def _figures(run: Run, until: float | None) -> Figures:
     rounds = run.rounds if until is None else run.rounds_to(until)
     seconds, joules = (math.nan, math.nan) if run.cost is None else run.cost.after(rounds)
     score, has_cost = mean(run.final_score), run.cost is not None
-    return Figures(run.metric, score, run.bytes_sent, has_cost, until, seconds, joules, is_reached=rounds is not None)
+    return Figures(
+        run.metric,
+        score,
+        run.bytes_sent,
+        has_cost,
+        until,
+        seconds,
+        joules,
+        is_reached=rounds is not None,
+        needs_torch=run.experiment.model.needs_torch,
+    )
 
 
 def _was_simulated_with_its_secret(run: Run) -> bool:

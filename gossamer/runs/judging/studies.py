@@ -84,4 +84,5 @@ def _figures(study: Study, seeds: Found, until: float | None) -> Figures:
         joules=mean(f"joules{suffix}"),
         is_reached=not unreached,
         unreached_in=f" in {unreached} of {counted(len(rows), 'seed')}",
+        needs_torch=any(trial.experiment.model.needs_torch for trial, _ in seeds),
     )
