@@ -1,7 +1,7 @@
 """Log what nodes are given in lockstep rounds, so that one that restarts can repeat them (SPEC.md 12).
 
 A round is a function of a node's state and of the messages that it receives. With a log of those, a node catches up
-alone. No other node has to go back, which one that is lost or has older firmware could not do.
+alone. No other node has to go back, which one that is lost could not do.
 
 Each round is one file, `messages-ROUND.bin`: an HMAC-SHA-256, a line of JSON with an entry per node, and the frames.
 The HMAC's key derives from the format, the run key and the run id. A file that fails it counts as missing.

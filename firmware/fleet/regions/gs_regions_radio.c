@@ -40,7 +40,7 @@ static size_t regions_send_list(gs_fleet_t *fleet, uint16_t to, uint8_t kind)
     return regions_send(fleet, to, message, len);
 }
 
-/* Firmware without regions has no digest in its greetings, and would report their messages as nonsense. */
+/* A board without regions has no digest in its greetings, and would report their messages as nonsense. */
 static size_t regions_offer(void *owner, uint16_t to)
 {
     gs_fleet_t *fleet = owner;

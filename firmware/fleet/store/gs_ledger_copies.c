@@ -3,8 +3,8 @@
    Every entry has an identity, which a copy inherits. Of two entries with one identity, each ledger removes the one with the lower
    life. The one with the greatest life is thus removed by nobody, however many boards have made copies.
 
-   A copy carries the identity in `replaces`. Its source has no versions that low, so older firmware stores and passes on a copy
-   like any other entry. */
+   A copy carries the identity in `replaces`. Its source has no versions that low, so a copy needs no format of its own
+   in flash or in messages. */
 #include "gs_crc.h"
 #include "gs_ledger_internal.h"
 

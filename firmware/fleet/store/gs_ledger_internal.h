@@ -10,7 +10,7 @@
 #define RECORD_ROSTER 19u
 #define RECORD_LESSON 20u
 #define RECORD_GAPS 21u
-/* These two are laid out as ENTRY and REMOVAL. Older firmware must not apply them to the shared source of the same name. */
+/* These two are laid out as ENTRY and REMOVAL. Their own kinds keep them apart from the shared source of the same name. */
 #define RECORD_RESCUED_ENTRY 22u
 #define RECORD_RESCUED_REMOVAL 23u
 #define RECORD_EXPOSURE 31u

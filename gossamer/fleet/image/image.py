@@ -130,7 +130,7 @@ def build_node_image(fleet: Fleet, behind: bytes = b"", seed: int | None = None,
         config["rules_hash"] = fleet.rules_label
     if fleet.bursts and given.size:
         # Rehearsal computes its targets without dropout, so training with it would pull the weights away from them.
-        # The word `model` still counts the file's rates, so that boards of earlier releases keep their weights.
+        # The word `model` still counts the file's rates, because the weights in boards' flash are stored under it.
         config |= dict.fromkeys(dropout_words(fleet), 0)
     nothing = np.zeros((0, fleet.rules.network.input.numbers), np.uint8), np.zeros(0, np.uint8)
     return build_image(config if seed is None else {**config, "seed_lo": seed}, *nothing, given, behind)

@@ -238,7 +238,7 @@ static bool calls_has_stale_result(const gs_fleet_t *fleet)
 }
 
 /* If no teacher acts on a withdrawal, a board without samples does. It trains on outlines, or returns to the initial weights
-   if no lessons are left. Its result spreads like any other, so all boards change, whatever their firmware. */
+   if no lessons are left. Its result spreads like any other, so all boards change. */
 void gs_calls_consider_substituting(gs_fleet_t *fleet)
 {
     gs_burst_state_t *bursts = gs_bursts_of(fleet);

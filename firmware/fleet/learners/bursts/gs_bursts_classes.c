@@ -430,7 +430,7 @@ void gs_classes_watch(gs_fleet_t *fleet)
     }
     const uint32_t state = census->basis + result->crc;
     if (known->state != state) {
-        const uint32_t count = gs_maturity_classes(result->maturity); /* Older firmware leaves it at 0. */
+        const uint32_t count = gs_maturity_classes(result->maturity); /* 0 in a result stored before 0.12.0 */
         known->state = state;
         known->changed_ms = gs_fleet_now(fleet);
         known->has_named = false;

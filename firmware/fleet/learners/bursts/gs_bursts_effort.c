@@ -1,8 +1,8 @@
 /* How hard a round trains, if the fleet file leaves that to the boards (SPEC.md 16.14).
 
-   The image has settings that are safe in any burst, and with older firmware. A higher rate and more steps learn the present
-   samples better, and a weight decay keeps wrong labels from being learned by heart. But each of the three wears away what
-   only the weights remember. So they grow with the share of its samples that the least present class has in the burst. */
+   The image has settings that are safe in any burst. A higher rate and more steps learn the present samples better, and a
+   weight decay keeps wrong labels from being learned by heart. But each of the three wears away what only the weights
+   remember. So they grow with the share of its samples that the least present class has in the burst. */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 

@@ -196,7 +196,7 @@ void gs_heirs_watch(gs_fleet_t *fleet)
     }
 }
 
-/* Older firmware makes no request, and passes none on, so a forgotten tally counts as one. */
+/* A forgotten tally counts as a request, since it may arrive first, or come from a flash that holds no requests. */
 bool gs_heirs_is_forgotten(const gs_fleet_t *fleet)
 {
     bool is_forgotten = gs_requests_is_open(fleet, fleet->id);

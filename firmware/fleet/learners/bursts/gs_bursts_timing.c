@@ -1,8 +1,8 @@
 /* How long a burst trains, and when its rounds begin (SPEC.md 16.5).
 
    A burst has a fixed number of steps, whose period the caller chooses. Each member splits a step into as many rounds as the
-   fleet's samples need and the period has time for. So no message states a burst's length, and a board with older firmware
-   keeps pace with one round per step. */
+   fleet's samples need and the period has time for. So no message states a burst's length, and members that count different
+   samples still keep pace. */
 #include "gs_bursts.h"
 #include "gs_node_internal.h"
 

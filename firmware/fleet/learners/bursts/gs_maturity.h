@@ -1,12 +1,12 @@
 /* The number by which results are ranked first (SPEC.md 16.6). Its high bits count the classes that the weights have learned,
-   and its low bits add up the samples of all their bursts. So firmware that only compares the numbers prefers more classes too. */
+   and its low bits add up the samples of all their bursts. So a single comparison prefers more classes, then more samples. */
 #ifndef GS_MATURITY_H
 #define GS_MATURITY_H
 
 #include <stdint.h>
 
 #define GS_MATURITY_CLASS 0x400000u  /* what one class adds */
-#define GS_MATURITY_SLOW 0x40000000u /* Only older firmware comes this far. */
+#define GS_MATURITY_SLOW 0x40000000u /* Only a result that was stored before 0.12.0 comes this far. */
 
 static inline uint32_t gs_maturity_classes(uint32_t maturity)
 {

@@ -226,8 +226,8 @@ static void tallies_take_census(gs_tallies_t *tallies)
     tallies->census = census;
 }
 
-/* The draft is about to replace a tally. In a full store only the version shows new samples, and with firmware up to 0.12.0
-   only the count. */
+/* The draft is about to replace a tally. In a full store only the version shows new samples, and in a tally that was stored
+   before 0.13.0 only the count. */
 static void tally_count_changes(gs_tallies_t *tallies, const gs_tally_t *before, gs_class_notes_t *notes)
 {
     const gs_tally_t *draft = tallies->draft;

@@ -7,7 +7,7 @@
 
 #include "../network/gs_learner_network.h"
 
-/* The marks of a tally. Firmware before release 0.11.0 passes them on without looking at them. */
+/* The marks of a tally, which another board than its own may have written (gs_bursts_heirs.c). */
 enum { GS_TALLY_INHERITED = 1, GS_TALLY_FORGOTTEN, GS_TALLY_REISSUED };
 
 /* As it lies in memory, in flash and in messages. */

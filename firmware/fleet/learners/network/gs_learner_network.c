@@ -229,7 +229,7 @@ static gs_err_t network_open(gs_fleet_t *fleet, const uint8_t key[GS_KEY_BYTES])
     if (err) {
         return err;
     }
-    fleet->node.config.convex = true; /* not by the image, which older firmware must be able to read */
+    fleet->node.config.convex = true; /* in every fleet, so the image does not say it */
     gs_network_of(fleet)->first_crc = gs_answers_crc(fleet);
     gs_keep_guest_t guest = {{.ctx = fleet, .is_needed = network_needs_record}, network_on_record, network_add_missing};
     gs_network_of(fleet)->pacer = at[PACER];
