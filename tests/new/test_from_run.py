@@ -365,7 +365,7 @@ def test_a_frozen_convolution_goes_from_a_run_through_boards_into_a_fetched_mode
     assert gs.check(other).network.parameters == 49 * 3  # An experiment on the fleet's file may try other layers.
     assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--set", "train.trainable=all"]) == 0
     assert main(["fleet", "build", "p/fleet.toml", "--out", "out", "--replace"]) == 0
-    assert mentions(capsys.readouterr().out, "train.trainable", "lose their weights", "before 0.21.0")
+    assert mentions(capsys.readouterr().out, "train.trainable", "lose their weights")
 
 
 @pytest.mark.long

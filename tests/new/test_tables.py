@@ -323,15 +323,15 @@ def test_starting_weights_leave_out_an_untaught_class_and_need_no_compiler(has_c
 
 
 @pytest.mark.long
-def test_a_build_that_adds_a_class_advises_once_to_flash_the_program(capsys):
+def test_a_build_that_adds_a_class_says_nothing_about_older_firmware(capsys):
     build, file = ["fleet", "build", "mine/fleet.toml", "--boards=2"], Path("mine/fleet.toml")
     assert main(["new", "mine", "--from", "arduino"]) == 0 == main(build)
-    for last, added, harm in ("virginica", "rose", "refuses the new image"), ("rose", "tulip", "drops the weights"):
+    for last, added in ("virginica", "rose"), ("rose", "tulip"):
         file.write_text(file.read_text().replace(f'"{last}"]', f'"{last}", "{added}"]'))
         capsys.readouterr()
         assert main([*build, "--replace"]) == 0
-        (advice,) = (line for line in capsys.readouterr().out.splitlines() if "flash the program" in line)
-        assert harm in advice
+        said = capsys.readouterr().out
+        assert "keep their weights" in said and "flash the program" not in said
 
 
 def given_answers(fleet_file: str, x: np.ndarray) -> list[str]:

@@ -261,7 +261,8 @@ def watching(built: FleetFolder, key: bytes, path: Path, engine: str) -> Iterato
             raise RunError("holds another run, or other boards", str(path), "choose another folder")
     with _naming(path), open_record(path, built.fleet, built.boards, engine, resume=resume, ids=built.ids) as recorder:
         Store(built.path).copy_to(path)  # so that a replay can cross updates
-        watcher = Watcher(FleetFolder.write(path, built.fleet, built.image, built.boards, built.ids), key, recorder)
+        copy = FleetFolder.write(path, built.fleet, built.image, built.boards, built.ids, built.built_by)
+        watcher = Watcher(copy, key, recorder)
         try:
             yield watcher
         finally:

@@ -162,7 +162,7 @@ def restore_release(built: FleetFolder, number: int) -> int:
     copy_of = None if planned == store.newest else store.releases[number]
     if copy_of is not None or store.read(planned, IMAGE) != built.image:
         with store.checked_out(store.releases[number]) as stored:
-            folder = FleetFolder(built.path, stored.fleet, stored.image, built.boards)
+            folder = FleetFolder(built.path, stored.fleet, stored.image, built.boards, built_by=stored.built_by)
             list(_write(folder, built, flash_mb_of(built.path), replace=True, new_key=False, copy_of=copy_of))
     return max(Store(built.path).releases)
 
@@ -196,7 +196,7 @@ def _write(
     if before is not None:
         if not new_key:
             check_feature_order(before, fleet, image)
-        reviewed, needs_program = _review(before, fleet, image, replace)
+        reviewed, needs_program = _review(before, new, replace)
         lines += reviewed
     key = new_secret() if new_key else _key_of(new, before)
     if not new_key and (doubt := doubt_about_key(out)) and not quiet:  # `fleet flash` asks about it instead
@@ -208,11 +208,13 @@ def _write(
         return
 
     generated = _generated(fleet, image)
-    draft = Draft(FleetFolder(out, fleet, image, boards), generated, new_key=new_key, copy_of=copy_of)
+    if before is not None and image == before.image:  # Boards may still run the program that came with this image.
+        new = dataclasses.replace(new, built_by=before.built_by)
+    draft = Draft(new, generated, new_key=new_key, copy_of=copy_of)
     secret = {f"identity-{board}.bin": pack_identity(board, len(image), key) + draft.record for board in range(boards)}
     secret |= {KEY: f"{key.hex()}\n".encode(), OWNER_KEY: draft.key.pem()}
     for_program = _with_tables(generated, fleet, flash_mb)
-    public = for_program | FleetFolder(out, fleet, image, boards).files()
+    public = for_program | new.files()
     if source is not None:
         public = source_record(source, out) | public
     if before is None and not (out / KEY).exists() and not (out / REGISTER).exists():  # no board can have this key yet
@@ -308,14 +310,15 @@ def _generated(fleet: Fleet, image: bytes) -> dict[str, bytes]:
     return files | board_files(fleet) | {PROGRAM_CMAKE: program_cmake(sources, lists)}
 
 
-def _review(before: FleetFolder, fleet: Fleet, image: bytes, replace: bool) -> tuple[list[str], bool]:
+def _review(before: FleetFolder, new: FleetFolder, replace: bool) -> tuple[list[str], bool]:
     """Say what the image means for flashed boards, and whether they need a new program.
 
     Raises RunError if it costs them something without `replace`.
     """
+    fleet, image = new.fleet, new.image
     if image == before.image:
         return ["the image is the same as before"], False
-    changes = compare(before, fleet, image)
+    changes = compare(before, fleet, image, new.built_by)
     backbone, earlier = fleet.own.front.file, before.fleet.own.front.file
     if backbone is not None and (earlier is None or earlier.crc != backbone.crc) and not _can_send(before, fleet):
         changes.costs.append(Cost(Harm.PROGRAM, "the backbone is part of the program: build and flash that too"))

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossamer import __version__
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml
 from gossamer.fleet.config.defaults import keeping_lines
@@ -26,7 +27,6 @@ from gossamer.spec.image import Image, parse_image
 
 # The words of an image that shape its messages.
 _MESSAGE_WORDS: Final = ("policy", "bits", "frames", "mtu", "segments", "unit", "top", "rules_hash")
-_GROWTH_NOTE: Final = "firmware before 0.12.0 drops the weights when a class is added: flash the program too"
 _FIRST_UPGRADE: Final = "first build the unchanged file with --replace, and flash the program and that image"
 
 
@@ -40,7 +40,7 @@ class Harm(Enum):
     PROGRAM = auto()  # The program has to change together with the image.
     MIXED_IMAGES = auto()  # Boards cannot work together until all of them have the new image.
     DEFAULTS = auto()  # Boards behave otherwise, although the fleet file does not ask for that.
-    OLD_FIRMWARE = auto()  # The firmware of an earlier version cannot take the image.
+    OLD_FIRMWARE = auto()  # The flash of boards whose image has no class names cannot be carried over.
 
 
 @dataclass(frozen=True)
@@ -66,6 +66,7 @@ class Changes:
     keeps_weights: bool
     keeps_samples: bool
     notes: list[str]
+    other_version: str | None = None  # The advice for an image that another version of Gossamer built.
 
     def lines(self, *, by_cable: bool = True) -> list[str]:
         """Return an indented report. A release reaches all boards by itself, so only a cable needs that reminder."""
@@ -79,10 +80,10 @@ class Changes:
             lines.append("boards keep their weights")
         if self.keeps_samples:
             lines.append("boards keep their samples")
-        return [f"  {line}" for line in (*lines, *self.notes)]
+        return [f"  {line}" for line in (*lines, *self.notes, self.other_version) if line]
 
 
-def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
+def compare(before: FleetFolder, fleet: Fleet, image: bytes, built_by: str | None = __version__) -> Changes:
     """Compare an image with a folder's. Raises RunError if stored labels would change their meaning."""
     old = parse_image(before.image)
     new = parse_image(image)
@@ -96,7 +97,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
     momentum = old.config["merge_momentum"]
     only_grows = gains_classes and momentum == new.config["merge_momentum"]
     causes = list(_hidden_causes(before.fleet, fleet, options, is_same_model))
-    notes = [*causes, *_notes(before.fleet, fleet, old, new, only_grows)]
+    notes = [*causes, *_notes(before.fleet, fleet, old, new)]
     if gains_classes and not only_grows:
         notes.append(
             "the weights are lost only because the momentum changes together with the classes; to keep them, write "
@@ -120,6 +121,7 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         keeps_weights=has_weights and (is_same_model or only_grows),
         keeps_samples=not lost_samples,
         notes=notes,
+        other_version=_version_advice(before.built_by, built_by),
     )
     if Block.CLASSES in old.blocks:
         return changes
@@ -128,10 +130,16 @@ def compare(before: FleetFolder, fleet: Fleet, image: bytes) -> Changes:
         what = f"its image has no class names, so stored samples of {moved[0]!r} would get another class"
         raise RunError(what, str(before.path), _FIRST_UPGRADE)
     if old.config == new.config and old.blocks[Block.FLEET] == new.blocks[Block.FLEET]:
-        sentence = "firmware of earlier versions refuses the new image: flash the program too"
-        return replace(changes, costs=[*changes.costs, Cost(Harm.OLD_FIRMWARE, sentence)])
+        return changes
     cost = Cost(Harm.OLD_FIRMWARE, f"firmware of earlier versions cannot carry anything over: {_FIRST_UPGRADE}")
-    return Changes(changes.options, [*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=causes)
+    return replace(changes, costs=[*changes.costs, cost], keeps_weights=False, keeps_samples=False, notes=causes)
+
+
+def _version_advice(before: str | None, now: str | None) -> str | None:
+    if before == now:
+        return None
+    builder = f"Gossamer {before}" if before else "an earlier version of Gossamer"
+    return f"{builder} built the previous image: if boards still run its program, flash the program too"
 
 
 def check_feature_order(before: FleetFolder, fleet: Fleet, image: bytes) -> None:
@@ -219,18 +227,6 @@ def _program_costs(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Itera
         yield Cost(Harm.PROGRAM, "the learner is part of the program: build and flash that too")
     if new.config.get("rules_hash") not in (None, old.config.get("rules_hash")):
         yield Cost(Harm.PROGRAM, "the rules are part of the program: build and flash that too")
-    if Block.FRAMES in new.blocks and Block.FRAMES not in old.blocks:
-        sentence = "firmware before 0.11.0 has no independent frames, and refuses the new image: flash the program too"
-        yield Cost(Harm.OLD_FIRMWARE, sentence)
-    elif Block.BURSTS in new.blocks and Block.BURSTS not in old.blocks:
-        sentence = "firmware before version 0.9.0 has no bursts, and refuses the new image: flash the program too"
-        yield Cost(Harm.OLD_FIRMWARE, sentence)
-    elif Block.LEARNER in new.blocks and Block.LEARNER not in old.blocks:
-        sentence = "firmware without learners and unknown_below refuses the new image: flash the program too"
-        yield Cost(Harm.OLD_FIRMWARE, sentence)
-    if fleet.bursts and fleet.rules.network.frozen and not before.rules.network.frozen:
-        sentence = "with frozen layers, firmware before 0.21.0 forgets the given classes sooner: flash the program too"
-        yield Cost(Harm.OLD_FIRMWARE, sentence)
 
 
 def _changed_defaults(before: Fleet, fleet: Fleet) -> Iterator[Cost]:
@@ -252,50 +248,12 @@ def _scrambles_channels(fleet: Fleet) -> bool:
     return reads_by_reading(layer_options(fleet.rules.values()["model"]), dict(fleet.own.front))
 
 
-def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image, only_grows: bool) -> Iterator[str]:
+def _notes(before: Fleet, fleet: Fleet, old: Image, new: Image) -> Iterator[str]:
     if before.own.classes != fleet.own.classes and before.own.home != "off":
         yield "Home Assistant has the old classes: run `gossamer fleet announce` when boards run the new image"
-    added = new.blocks.keys() - old.blocks.keys()
-    refuses = "refuses the new image; if boards run that, flash the program too"
-    if _keeps_commands(fleet) and not _keeps_commands(before):
-        yield f'firmware from before version 0.10.0, which brought shared outputs and start = "last", {refuses}'
-    elif Block.ACTIONS in added:
-        yield f"firmware from before fleet.actions {refuses}"
-    if Block.SENSITIVITY in added:
-        yield f"firmware from before fleet.sensitivity {refuses}"
-    if Block.REACH in added:
-        yield f"firmware from before fleet.unknown_beyond {refuses}"
-    if Block.ADDED in added:
-        yield f"firmware from before version 0.12.0, which adds classes to given weights, {refuses}"
-    elif added & {Block.OUTLINES, Block.NO_OUTLINES}:
-        yield f"firmware from before version 0.12.0, which brought outlines, {refuses}"
-    elif only_grows:
-        yield _GROWTH_NOTE
-    if added & {Block.TRAINED, Block.SAMPLES}:
-        yield f"firmware from before version 0.20.0, which brought counts and samples of given weights, {refuses}"
     if Block.SAMPLES in old.blocks and Block.SAMPLES not in new.blocks:
         yield "boards no longer rehearse training samples; the folder's earlier releases still hold them"
-    if Block.ADDRESSED in added:
-        yield f"firmware from before model.broadcast {refuses}"
-    if Block.ASKING in added:
-        yield f"firmware from before fleet.ask {refuses}"
-    if _options(fleet)["fleet.nearest"] and not _options(before)["fleet.nearest"]:
-        yield f"firmware from before fleet.nearest {refuses}"
-    if Block.GIVEN in added:
-        yield f"firmware from before version 0.7.0, which brought typed commands, {refuses}"
-    if Block.COMMANDS in added:
-        yield f"firmware from before version 0.10.0, which brought margin, variants and wake_word, {refuses}"
     yield from _reworded(before, fleet)
-    if Block.SPACING in added:
-        yield f"firmware from before fleet.spacing_s {refuses}"
-    if Block.HOLD in added:
-        yield f"firmware from before fleet.hold_s {refuses}"
-    elif Block.DRIFT in added:
-        yield f"firmware from before fleet.follow_drift {refuses}"
-
-
-def _keeps_commands(fleet: Fleet) -> bool:
-    return bool(fleet.own.shared_actions) or any(action.start == "last" for action in fleet.own.actions)
 
 
 def _reworded(before: Fleet, fleet: Fleet) -> Iterator[str]:

@@ -1,6 +1,7 @@
 """Keep a fleet in a folder as its boards have it, whatever becomes of its file and traces.
 
-fleet.json       format, how many boards there are, the overrides; what the rule file says of [policy], if there is one;
+fleet.json       format, how many boards there are, the overrides, the version of Gossamer that built the image;
+                 what the rule file says of [policy], if there is one;
                  the numbers in the boards' frames and journals, if they do not count from 0
 fleet-file.toml  the fleet's file
 NAME.py          its rule files, if it has any; reading a folder never runs them
@@ -19,6 +20,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, Self
 
+from gossamer import __version__
 from gossamer.errors import RunError
 from gossamer.experiment.own_rules import complete_copy
 from gossamer.fleet.config.defaults import stated_overrides
@@ -70,6 +72,7 @@ class FleetFolder:
     image: bytes
     boards: int
     ids: tuple[int, ...] = ()  # The boards' numbers in frames and journals, if those are not their positions.
+    built_by: str | None = __version__  # The release of Gossamer that built the image; None before 0.35.0.
 
     @property
     def network(self) -> Network:
@@ -77,9 +80,17 @@ class FleetFolder:
         return network_with(self.fleet.rules.network, parse_image(self.image).given)
 
     @classmethod
-    def write(cls, path: Path, fleet: Fleet, image: bytes, boards: int, ids: Sequence[int] = ()) -> Self:
+    def write(
+        cls,
+        path: Path,
+        fleet: Fleet,
+        image: bytes,
+        boards: int,
+        ids: Sequence[int] = (),
+        built_by: str | None = __version__,
+    ) -> Self:
         """Write into a folder that is there. Raises OSError."""
-        folder = cls(path, fleet, image, boards, tuple(ids))
+        folder = cls(path, fleet, image, boards, tuple(ids), built_by)
         ignore_samples(path, [image])
         write_together(path, folder.files())
         return folder
@@ -94,6 +105,7 @@ class FleetFolder:
             info = json.loads((path / _INFO).read_text("utf-8"))
             check_format(info["format"], FORMAT, path / _INFO)
             boards, overrides = int(info["boards"]), [str(text) for text in info["set"]]
+            built_by = str(info["gossamer"]) if "gossamer" in info else None
             known, of_schedule = dict(info.get("policy", {})), dict(info.get("schedule", {}))
             ids = tuple(map(int, info.get("ids", ())))
             if ids and len(ids) != boards:
@@ -114,13 +126,22 @@ class FleetFolder:
         if info["format"] == 1 and fleet.rules.policy.bits != config["bits"]:
             fleet = load_stored_fleet(path / FLEET_FILE, [*overrides, f"policy.bits={config['bits']}"], known)
         rules = fleet.rules.model_copy(update={"schedule": fleet.rules.schedule.model_copy(update=of_schedule)})
-        return cls(path, replace(fleet, rules=rules, rules_label=int(config.get("rules_hash", 0))), image, boards, ids)
+        return cls(
+            path,
+            replace(fleet, rules=rules, rules_label=int(config.get("rules_hash", 0))),
+            image,
+            boards,
+            ids,
+            built_by,
+        )
 
     def files(self) -> dict[str, bytes]:
         """Return the contents of the files by name; the one that marks the folder comes last. Raises OSError."""
         files = {FLEET_FILE: self.fleet.path.read_bytes(), _IMAGE: self.image}
         overrides = [*stated_overrides(self.fleet.unstated), *self.fleet.overrides]
         info: dict[str, Any] = {"format": FORMAT, "boards": self.boards, "set": overrides}
+        if self.built_by is not None:
+            info["gossamer"] = self.built_by
         if self.ids:
             info["ids"] = self.ids
         if (backbone := self.fleet.own.front.file) is not None:

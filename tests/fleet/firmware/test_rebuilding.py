@@ -91,11 +91,10 @@ def test_boards_with_the_first_default_of_32_bits_need_a_decision(commits: list[
 def test_an_image_without_class_names_gains_them_together_with_a_new_program(capfd: Said) -> None:
     old = built_by([FORMAT_1], DOOR)
     assert Block.CLASSES not in parse_image(old).blocks
-    assert mentions(refusal(capfd), "flash the program too", "--replace")
     inserted = '--set=fleet.classes=["nothing", "bell", "knock"]', "--set=model.layers=[51, 8, 3]", "--replace"
     assert mentions(refusal(capfd, *inserted), "'knock'", "another class")
 
-    assert main([*BUILD, "--replace"]) == 0
+    assert main(BUILD) == 0 and mentions(capfd.readouterr().out, "an earlier version", "flash the program too")
     assert Block.CLASSES in parse_image(image()).blocks and fleet_words(image()) == fleet_words(old)
     assert main([*BUILD, *inserted]) == 0
 

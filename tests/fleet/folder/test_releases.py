@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 
+from gossamer import __version__
 from gossamer.cli import main
 from gossamer.errors import RunError
 from gossamer.fleet.broker.courier import Courier, Status
@@ -150,9 +151,25 @@ def test_without_a_board_at_the_cable_every_earlier_release_counts(
 
 
 @pytest.mark.long
-def test_a_switch_to_bursts_asks_for_the_new_program(out: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    assert mentions(rebuild(out, "model.bursts=true"), "0.9.0", "flash the program too", "keep their samples")
-    assert mentions(update(out, capfd, "--cable", "--node", "0", code=2), "0.9.0", "flash the program too")
+@pytest.mark.parametrize(
+    ("record", "builder"), [({"gossamer": "0.1.0"}, "Gossamer 0.1.0"), ({}, "an earlier version")], ids=["old", "none"]
+)
+def test_a_new_image_asks_once_for_the_program_of_its_version(record, builder, out: Path) -> None:
+    info = json.loads((out / "fleet.json").read_text())
+    assert info.pop("gossamer") == __version__
+    (out / "fleet.json").write_text(json.dumps(info | record))
+    assert "flash the program" not in rebuild(out, "train.lr=0.04"), "the image is the same"
+    assert mentions(rebuild(out, "model.bursts=true"), "keep their samples", builder, "flash the program too")
+    assert FleetFolder.read(out / "earlier/2").built_by == record.get("gossamer")
+    assert "flash the program" not in rebuild(out, "model.bursts=true", "fleet.keep=9")
+
+
+@pytest.mark.long
+def test_an_update_names_the_version_of_the_boards_release(out: Path, capfd, monkeypatch) -> None:
+    monkeypatch.setattr(FleetFolder.__init__, "__defaults__", ((), "99.0.0"))
+    rebuild(out, "model.bursts=true")
+    said = update(out, capfd, "--cable", "--node", "0", code=2)
+    assert mentions(said, f"Gossamer {__version__}", "flash the program too")
 
 
 def test_git_ignores_a_release_for_the_cable(out: Path, capfd: pytest.CaptureFixture[str]) -> None:

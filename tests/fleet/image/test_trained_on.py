@@ -246,8 +246,8 @@ def test_boards_keep_everything_when_samples_come_or_go() -> None:
     without, full = folder_of(NO_SAMPLES), folder_of()
     gained, lost = changes(without, full), changes(full, without)
     assert gained.options == lost.options == ["model.samples"] and not gained.costs and not lost.costs
-    assert mentions(gained.notes, "0.20.0", "refuses") and mentions(lost.notes, "no longer rehearse")
-    assert len(gained.notes) == len(lost.notes) == 1 and not changes(full, full).notes
+    assert not gained.notes and mentions(lost.notes, "no longer rehearse")
+    assert len(lost.notes) == 1 and not changes(full, full).notes
     grown = folder_of('fleet.classes=["a", "b", "new"]')
     assert "model.samples" not in changes(full, grown).options
     assert "model.samples" in changes(without, grown).options
@@ -257,7 +257,7 @@ def test_a_folder_gains_counts_at_no_cost(given: Given) -> None:
     counted = folder_of(NO_SAMPLES)
     Path("weights.npz").write_bytes(replace(given, trained_on=TrainedOn()).dumps())
     changes = compare(folder_of(NO_SAMPLES), counted.fleet, counted.image)
-    assert not changes.costs and changes.keeps_weights and mentions(changes.notes, "0.20.0", "refuses")
+    assert not changes.costs and changes.keeps_weights and not changes.notes
 
 
 def test_the_images_for_other_chips_have_both_blocks() -> None:

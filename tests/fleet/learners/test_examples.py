@@ -100,7 +100,7 @@ def test_a_network_has_the_block_of_learners_only_with_a_limit(tmp_path: Path) -
         (
             NETWORK,
             [],
-            ["lose their weights", "because the learner changes", "learner is part of", "flash the program too"],
+            ["lose their weights", "because the learner changes", "learner is part of"],
         ),
     ],
 )

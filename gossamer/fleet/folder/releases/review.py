@@ -25,7 +25,7 @@ class Review:
     """What boards lose and keep in going from one release to another.
 
     `kept` has nouns, such as "weights". With `starts_untrained`, the new weights are random, so a trial cannot fairly
-    compare them with the old. `caveats` say which earlier firmware cannot run the release.
+    compare them with the old. `caveats` say that the boards' program may be too old for the release.
     """
 
     losses: list[str]
@@ -37,7 +37,7 @@ class Review:
 
 def _changes(store: Store, before: Release, after: Release) -> Changes:
     with store.checked_out(before) as old, store.checked_out(after) as new:
-        return compare(old, new.fleet, new.image)
+        return compare(old, new.fleet, new.image, new.built_by)
 
 
 def _losses(changes: Changes) -> list[str]:
@@ -63,7 +63,7 @@ def review(store: Store, before: Release, after: Release) -> Review:
                 f"{before.number} has only '{old.fleet.kind.name.lower()}'"
             )
             raise RunError(what, where, _BY_CABLE)
-        changes = compare(old, new.fleet, new.image)
+        changes = compare(old, new.fleet, new.image, new.built_by)
         backbone = new.fleet.own.front.file
         earlier = old.fleet.own.front.file
         # Whether less than that is free in one piece depends on the program, so the trial decides.
@@ -86,6 +86,7 @@ def review(store: Store, before: Release, after: Release) -> Review:
     is_other_model = fleet_words(old.image)["model"] != fleet_words(new.image)["model"]
     starts_untrained = is_other_model and not parse_image(new.image).given.size
     caveats = tuple(cost.sentence for cost in changes.costs if cost.harm is Harm.OLD_FIRMWARE)
+    caveats += (changes.other_version,) if changes.other_version else ()
     changes_actions = not {"fleet.actions", "fleet.share_outputs"}.isdisjoint(changes.options)
     return Review(_losses(changes), _kept(changes), starts_untrained, changes_actions, caveats)
 
@@ -96,7 +97,7 @@ def losses_if_sent(store: Store, before: Release, after: Release) -> list[str]:
         if old.fleet.kind is not new.fleet.kind:
             return []
         try:
-            return _losses(compare(old, new.fleet, new.image))
+            return _losses(compare(old, new.fleet, new.image, new.built_by))
         except RunError:  # An image without class names cannot tell which class a stored sample has.
             return ["boards lose the classes of their samples"]
 
