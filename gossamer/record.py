@@ -1,7 +1,7 @@
 """Keep a run in a folder, so that no committed round is lost and an interrupted run continues.
 
-experiment.toml   the experiment, every default written out, with relative paths
-run.json          place, engine, versions, times, facts, warnings, references
+experiment.toml   the options that were chosen, with relative paths
+run.json          place, engine, versions, times, facts, warnings, references; the values of all other options
 metrics.jsonl     one row a node a round (`gossamer.place.Row` and the round); NaN is null
 events.jsonl      what happened when
 weights.npy       the last round's weights, [P, N] float32; once the run has ended or stopped, if they are known
@@ -27,6 +27,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache
 from importlib.metadata import PackageNotFoundError, distribution
@@ -40,6 +41,9 @@ from numpy.typing import NDArray
 from gossamer import __version__
 from gossamer.errors import RunError, close_it
 from gossamer.experiment import Experiment
+from gossamer.experiment._dump import dump
+from gossamer.experiment.boards import as_groups
+from gossamer.experiment.derived import DERIVED, Derived, digest_of, split_options
 from gossamer.experiment.kept_files import ORIGIN, with_kept_files
 from gossamer.place import Place, Row
 from gossamer.report import check_page
@@ -79,7 +83,7 @@ from gossamer.system import system
 from gossamer.timing.workload import Workload
 from gossamer.util.files import whole_file, write_whole
 from gossamer.util.rows import json_lines
-from gossamer.util.settings import read_text
+from gossamer.util.settings import read_toml
 from gossamer.util.whole_folder import entries, recover, whole_folder
 
 __all__ = [
@@ -143,7 +147,7 @@ class Recorder:
             "reading": REVISION,
             "facts": {},
         }
-        if "bits" in experiment.policy.model_fields_set:  # The recorded experiment states every option.
+        if "bits" in experiment.policy.model_fields_set:  # A loaded record states every option.
             info["states_bits"] = True
         resolved = experiment.resolved()
         with ExitStack() as lock:
@@ -156,7 +160,9 @@ class Recorder:
                         info[ORIGIN] = folder.resolve().as_posix()
                 if copies := {*os.listdir(draft), *rule_copies(folder)} - {GIVEN}:
                     info[COPIES] = sorted(copies)
-                _write_whole(draft / EXPERIMENT, kept.dumps())
+                choices, derived = split_options(resolved, kept.written_values())
+                info[DERIVED] = derived.stored()
+                _write_whole(draft / EXPERIMENT, dump(choices))
                 _write_whole(draft / RUN, json.dumps(info, indent=2) + "\n")
                 (draft / METRICS).touch()
             if read_info(folder) != info:  # Another run came between the renaming and the locking.
@@ -211,10 +217,16 @@ class Recorder:
         self.reopen()
         for name in ("last_scores", "references"):
             self._info.pop(name, None)
-        self._save_info()
         path, rounds = self.folder / EXPERIMENT, self.experiment.experiment.rounds
-        # Only this line changes, so that the paths of the folder's own copies stay as they are.
-        _write_whole(path, re.sub(r"(?m)^rounds = \d+", f"rounds = {rounds}", read_text(path), count=1))
+        # Only this option changes, so that the paths of the folder's own copies stay as they are.
+        choices = read_toml(path).tables
+        choices["experiment"]["rounds"] = rounds
+        if "boards" in choices:
+            choices["boards"] = as_groups(choices["boards"])
+        if (derived := Derived.of(self._info)) is not None:
+            self._info[DERIVED] = replace(derived, choices=digest_of(choices)).stored()
+        self._save_info()
+        _write_whole(path, dump(choices))
 
     def __enter__(self) -> Self:
         return self

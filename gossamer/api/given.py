@@ -33,6 +33,7 @@ from gossamer.experiment import (
     dump,
     names_rules,
 )
+from gossamer.experiment.derived import portable_values
 from gossamer.experiment.own_rules import CODE_KEYS
 from gossamer.experiment.public_rows import has_default_fraction
 from gossamer.experiment.shared_copies import store_copy
@@ -219,7 +220,7 @@ def _as_files(experiment: Given, options: Mapping[str, Any]) -> Files:
     if isinstance(experiment, str | Path):
         return Files({}, file=Path(experiment))
     if isinstance(experiment, Experiment):
-        values = experiment.written_values()
+        values = portable_values(experiment)
         is_chosen = experiment.train.is_private and "test_fraction" in experiment.data.model_fields_set
         if has_default_fraction(experiment) and not is_chosen:  # Written out, it would declare rows public.
             values["data"].pop("test_fraction", None)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
 
-from gossamer.errors import ExperimentError, Problem
+from gossamer import __version__
+from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment._checks import check, check_link
-from gossamer.experiment._load import OtherLoader, Tables
+from gossamer.experiment._dump import as_toml_line
+from gossamer.experiment._load import Key, OtherLoader, Tables
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._sections import FaultsSection
 from gossamer.experiment.attack import complete_attack, unfit_for_attack
@@ -17,8 +20,10 @@ from gossamer.experiment.burst_checks import unfit_for_burst
 from gossamer.experiment.data import DataSection
 from gossamer.experiment.data_source import Stated, fleet_source, named_fleet
 from gossamer.experiment.defaults import filled, with_network_and_clock, with_sharing_defaults
+from gossamer.experiment.derived import BUFFERS, DERIVED, Derived, default_buffer, digest_of, option_names
 from gossamer.experiment.frames import check_statistics
 from gossamer.experiment.graphs import misfits as graph_misfits
+from gossamer.experiment.idle.findings import value_of
 from gossamer.experiment.ignored_limits import ignored_limits
 from gossamer.experiment.inherited import Inheritance
 from gossamer.experiment.kept_files import find_moved_files, record_info
@@ -36,16 +41,31 @@ from gossamer.experiment.section import Section
 from gossamer.experiment.unstated import revision_of, unstated
 
 POLICIES_WITHOUT_GRAPH = ("local", "fedavg", "epidemic")
+# Loading adds these to a chosen file or class. They hold or identify its contents, so they count as chosen with it.
+_CONTENTS = {
+    "data.file": ("data.sha256", "data.file_groups"),
+    "topology.path": ("topology.links", "topology.sequence"),
+    "churn.trace": ("churn.absent",),
+    "policy.name": ("policy.hash",),
+    "schedule.policy": ("schedule.hash",),
+    "faults.attack": ("faults.attack_hash",),
+}
 _OTHER_FILES = {"fleet": "fleet try", "study": "study"}  # a section that only they have -> their command
 
 
 def load_experiment(
-    path: Path | str, overrides: Sequence[str] = (), *, run_files: bool = True, inherit: bool = True
+    path: Path | str,
+    overrides: Sequence[str] = (),
+    *,
+    run_files: bool = True,
+    inherit: bool = True,
+    as_recorded: bool = False,
 ) -> Experiment:
     """Read an experiment file, and the classes of rules that it names, whose files are run as Python.
 
     The experiment of a run's folder is an exception: its classes are read from their text, and no file is run.
     Without `run_files` the classes are not even read, and the experiment is only good for looking at.
+    It has the values that the run derived if its choices are unchanged, and with `as_recorded` in any case.
 
     An override is `section.key=value` with a TOML value; a word needs no quotes. One that picks another policy,
     topology or partition leaves the file's options behind that only the old one knew. Without `inherit`, one that
@@ -53,7 +73,7 @@ def load_experiment(
 
     Raises: ExperimentError, which names every problem with its line, or the override it came from.
     """
-    return _Loader(Path(path), run_files).load(overrides, inherit)
+    return _Loader(Path(path), run_files).load(overrides, inherit, as_recorded)
 
 
 def inherited_warnings(experiment: Experiment) -> tuple[str, ...]:
@@ -107,7 +127,52 @@ def _needs_topology(sections: dict[str, Section]) -> bool:
     return not (is_alone or turns_to_anyone or getattr(policy, "name", None) in POLICIES_WITHOUT_GRAPH)
 
 
+def _overridden(tables: Tables, path: Path, overrides: Sequence[str]) -> Tables:
+    """Return a copy of tables with overrides, whose mistakes are not reported."""
+    tables = deepcopy(tables)
+    OtherLoader(path)._override(tables, overrides)
+    return tables
+
+
+def _default_buffers(path: Path) -> list[str]:
+    """Name the buffers that have their default sizes in a record that states every option. Nobody chose these."""
+    with suppress(GossamerError):
+        recorded = load_experiment(path, run_files=False)
+        return [key for key in BUFFERS if value_of(recorded, key) == default_buffer(recorded, key)]
+    return []
+
+
+def _with_default_buffers(experiment: Experiment, keys: Sequence[str]) -> Experiment:
+    """Size these buffers for the experiment as it is now."""
+    for key in keys:
+        if (size := default_buffer(experiment, key)) != value_of(experiment, key):
+            name, _, option = key.partition(".")
+            section = getattr(experiment, name).model_copy(update={option: size})
+            section.model_fields_set.discard(option)
+            experiment = experiment.model_copy(update={name: section})
+    return experiment
+
+
+def _unchosen(experiment: Experiment, chosen: set[str]) -> list[str]:
+    """Name all options of an experiment but the chosen ones."""
+    kept = {"experiment.name", "boards.groups", *chosen, *(key for one in chosen for key in _CONTENTS.get(one, ()))}
+    if experiment.data.kind == "fleet" and "data.sha256" not in chosen:  # It depends on `data.fleet_weights`.
+        kept.discard("data.sha256")
+    return [key for name, section in experiment for option, _ in section if (key := f"{name}.{option}") not in kept]
+
+
 class _Loader(OtherLoader):
+    def __init__(self, path: Path, run_files: bool = True) -> None:
+        super().__init__(path, run_files)
+        self._info = record_info(path)
+        try:
+            self._derived = Derived.of(self._info)
+        except ValueError as error:
+            damaged = Problem(str(path.with_name("run.json")), DERIVED, "is damaged", "restore the file")
+            raise ExperimentError([damaged]) from error
+        self._is_complete = self._info is not None and self._derived is None  # The tables state every option.
+        self._fleet_changes: set[Key] = set()  # What a record has chosen in the tables that came from a fleet.
+
     def _read(self) -> Tables:
         tables = super()._read()
         find_moved_files(tables, self._path)
@@ -117,7 +182,7 @@ class _Loader(OtherLoader):
         if isinstance(head := tables.get("experiment"), dict):
             tables = tables | {"experiment": {"name": _name_of(self._path), **head}}
         sections = super()._validate({"topology": {"kind": "full"}, **tables})
-        return sections if record_info(self._path) is not None else with_network_and_clock(sections, tables)
+        return sections if self._is_complete else with_network_and_clock(sections, tables)
 
     def written(self, overrides: Sequence[str]) -> Tables:
         tables = self._read()
@@ -128,15 +193,22 @@ class _Loader(OtherLoader):
             self._sections_of(tables, fleet_file)
         return tables
 
-    def load(self, overrides: Sequence[str], inherit: bool = True) -> Experiment:
+    def load(self, overrides: Sequence[str], inherit: bool = True, as_recorded: bool = False) -> Experiment:
         tables = self._read()
         for other, command in _OTHER_FILES.items():
             if other in tables and "experiment" not in tables:
                 mend = f"give it to `gossamer {command}`"
                 raise ExperimentError([Problem(str(self._path), "", f"is a {other}, not an experiment", mend)])
         forget_written_default(tables)
+        written, chosen = tuple(tables), option_names(tables)
+        if (derived := self._derived) is not None:
+            written = tuple(name for name in written if name not in derived.from_fleet)
+            if as_recorded or derived.choices == digest_of(_overridden(tables, self._path, overrides)):
+                tables, self._is_complete = derived.added_to(tables), True
+                find_moved_files(tables, self._path)
         fleet_file = self._add_fleet_defaults(tables, overrides)
         policy = tables["policy"] if isinstance(tables.get("policy"), dict) else {}
+        from_fleet = [name for name in tables if name not in (*written, "data")] if fleet_file else []
         self._override(tables, overrides)
         if self._run_files:
             check_arrays_exist(tables.get("data"), self._path)
@@ -144,17 +216,35 @@ class _Loader(OtherLoader):
         replaces_kind = settle_radio(tables, self._set)
         for key in () if inherit else self._inherited(policy):
             del policy[key]
+            if "policy" in from_fleet:  # The fleet's table would bring the option back.
+                from_fleet.remove("policy")
+                chosen |= option_names({"policy": policy})
+        chosen = (chosen | {f"{key[0]}.{key[1]}" for key in self._set}) & option_names(tables)
         states_start = fleet_file is None or "fleet_weights" in tables["data"]
         sections, plan_warnings = self._sections_of(tables, fleet_file)
         if "topology" not in tables and _needs_topology(sections):
             self._note(("topology",), "the section is missing", "add [topology]")
         experiment = self._with_measured(Experiment.model_validate(self._check_all(sections)))
-        if (info := record_info(self._path)) is not None:
-            experiment = filled(experiment, unstated(experiment, revision_of(info)))
+        if self._info is not None and self._is_complete:
+            experiment = filled(experiment, unstated(experiment, revision_of(self._info)))
         elif self._run_files:
             experiment = with_sharing_defaults(experiment)
+        if self._info is not None and derived is None:
+            unchosen = [] if as_recorded or not self._run_files else _default_buffers(self._path)
+            unchosen = [key for key in unchosen if tuple(key.split(".")) not in self._set]
+            experiment = _with_default_buffers(experiment, unchosen)
+        else:
+            unchosen = _unchosen(experiment, chosen)
         source = (self._path, tuple(overrides)) if experiment.data.fleet_weights and not states_start else None
-        experiment._inheritance = Inheritance(plan_warnings, replaces_kind, source)
+        experiment._inheritance = Inheritance(
+            plan_warnings,
+            replaces_kind,
+            source,
+            unchosen=tuple((key, value_of(experiment, key)) for key in unchosen),
+            written=written,
+            from_fleet=derived.from_fleet if derived is not None and self._is_complete else tuple(from_fleet),
+            needs_derived=experiment.data.kind == "fleet" or (derived is not None and self._has_other_defaults()),
+        )
         if self._run_files:
             too_large = list(check_links(experiment.topology, experiment.experiment.nodes, experiment.plan().policy))
             for finding in too_large or (*graph_misfits(experiment), *misplanned(experiment)):
@@ -169,6 +259,13 @@ class _Loader(OtherLoader):
             raise ExperimentError(dict.fromkeys(self._problems))
         return experiment
 
+    def _has_other_defaults(self) -> bool:
+        """Tell whether the derived values are those of a run that another release began."""
+        match self._info:
+            case {"versions": {"gossamer": release}}:
+                return self._is_complete and release != __version__
+        return self._is_complete
+
     def _with_measured(self, experiment: Experiment) -> Experiment:
         """Check the clock of `time.measured`, and take its loss unless the user has set `link.loss`."""
         if (figures := experiment.time.measured) is None:
@@ -179,14 +276,14 @@ class _Loader(OtherLoader):
         is_set = experiment.link.loss or "loss" in self._written.get("link", ()) or ("link", "loss") in self._set
         if is_set or (loss := measured_frame_loss(experiment)) is None:
             return experiment
-        link = experiment.link.model_copy(update={"loss": loss})
+        link = filled(experiment.link, {"loss": loss})
         for finding in check_link(link, experiment.network, experiment.policy):
             self._note(*finding)
         return experiment.model_copy(update={"link": link})
 
     def _sections_of(self, tables: Tables, fleet_file: Path | None) -> tuple[dict[str, Section], tuple[str, ...]]:
         """Validate the tables and read their rules, and add a fleet's weights and the plan of its burst to both."""
-        stated = Stated(self._written, self._set, self._may_run("policy"))
+        stated = Stated(self._written, {*self._set, *self._fleet_changes}, self._may_run("policy"))
         if fleet_file is not None and self._run_files:
             fleet_source().add_start(tables, fleet_file, stated)
         sections = self._validate(tables)
@@ -207,13 +304,20 @@ class _Loader(OtherLoader):
 
         Return the fleet's file if the experiment should also take the plan of its bursts.
         """
-        chosen = {"data": deepcopy(tables.get("data", {}))}
-        OtherLoader(self._path)._override(chosen, [text for text in overrides if text.lstrip().startswith("data.")])
-        self._written = {name: set(table) for name, table in tables.items() if isinstance(table, dict)}
-        if (name := named_fleet(chosen["data"])) is None:
+        of_data = [text for text in overrides if text.lstrip().startswith("data.")]
+        name = named_fleet(_overridden({"data": tables.get("data", {})}, self._path, of_data)["data"])
+        inherited = () if name is None or self._derived is None or self._is_complete else self._derived.from_fleet
+        changes = {table: tables.pop(table) for table in inherited if isinstance(tables.get(table), dict)}
+        self._written = {table: set(options) for table, options in tables.items() if isinstance(options, dict)}
+        if name is None:
             return None
         path = self._path.parent / name
-        return path if fleet_source().add_defaults(tables, path, may_run=self._may_run("policy")) else None
+        takes_plan = fleet_source().add_defaults(tables, path, may_run=self._may_run("policy"))
+        # They were overrides, but must not allow a file to run as the user's own do.
+        loader = OtherLoader(self._path)
+        loader._override(tables, [f"{at}.{key}={as_toml_line(v)}" for at in changes for key, v in changes[at].items()])
+        self._fleet_changes = set(loader._set)
+        return path if takes_plan else None
 
     def _complete(self, sections: dict[str, Section]) -> dict[str, Section]:
         sections = super()._complete(sections)

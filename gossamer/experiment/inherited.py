@@ -16,12 +16,17 @@ _NEUTRAL: Final = frozenset({"name", "bits", "frames", "fifo", "max_norm", "hash
 
 @dataclass(frozen=True)
 class Inheritance:
-    """The warnings about how an experiment was loaded. They make it no other experiment, so all compare as equal."""
+    """How an experiment was loaded. That makes it no other experiment, so all compare as equal."""
 
     warnings: tuple[str, ...] = field(default=(), compare=False)
     replaces_radio: bool = field(default=False, compare=False)  # An override has removed the file's `radio.kind`.
     # If `data.fleet_weights` is true by default, these are the file and the overrides that were loaded.
     source: tuple[Path, tuple[str, ...]] | None = field(default=None, compare=False)
+    # The options that nobody chose, by full name, with the values that they had after loading.
+    unchosen: tuple[tuple[str, Any], ...] = field(default=(), compare=False)
+    written: tuple[str, ...] = field(default=(), compare=False)  # The file's own tables.
+    from_fleet: tuple[str, ...] = field(default=(), compare=False)  # See `Derived`.
+    needs_derived: bool = field(default=False, compare=False)  # A fleet or another release has supplied values.
 
 
 def inherited_options(policy: Mapping[str, Any], overridden: Collection[str], kind: type[Section] | None) -> list[str]:

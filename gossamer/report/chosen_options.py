@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Final
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import TAGS, Experiment
+from gossamer.experiment.derived import BUFFERS, default_buffer
 from gossamer.experiment.own_rules import WORKED_OUT, OwnRules
 from gossamer.results.comparison import Comparison
-
-_BUFFERS: Final = ("policy.fifo", "link.reassembly")  # Their defaults depend on the graph.
 
 
 def chosen_differences(comparison: Comparison) -> list[str]:
     """List the options in which two runs differ, without those that have their defaults in both.
 
-    A record states every option, so it does not tell which ones the user wrote.
+    This goes by the values, because older records do not tell which options the user wrote.
     """
     first, second = comparison.first.experiment, comparison.second.experiment
     chosen = [
@@ -33,9 +31,8 @@ def _is_default(experiment: Experiment, key: str, value: object) -> bool:
     field = type(section).model_fields.get(option)
     if value is None:
         return field is None or field.default is None or option in section.unused()
-    if key in _BUFFERS:
-        unset = experiment.model_copy(update={name: section.model_copy(update={option: None})})
-        return bool(value == getattr(getattr(unset.resolved(), name), option))
+    if key in BUFFERS:
+        return bool(value == default_buffer(experiment, key))
     if isinstance(section, OwnRules) and option in WORKED_OUT:
         return True
     if isinstance(section, OwnRules) and option in section.own:

@@ -27,7 +27,7 @@ from gossamer.util.formats import check_format
 
 COPIES: Final = "copies"
 RUNS: Final = "runs"
-_FORMAT: Final = 1
+_FORMAT: Final = 2  # In format 1, the tables state every option.
 _LISTS: Final = "trials-*.json.gz"
 REPEAT: Final = "repeat the study, which keeps its finished trials"
 
@@ -41,6 +41,7 @@ class Recipe:
     revision: int  # of the table of corrections, which also says what the options that are left out mean
     refusal: str | None = None  # why the trial cannot be opened
     origin: str | None = None  # Where the study's folder was, if the experiment names files outside it.
+    derived: dict[str, Any] | None = None  # as in the `run.json` of a run
 
 
 @dataclass(frozen=True)

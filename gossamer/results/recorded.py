@@ -26,9 +26,10 @@ from gossamer.experiment import (
     told_apart,
 )
 from gossamer.experiment.defaults import defaults, filled
+from gossamer.experiment.derived import DERIVED, Derived, derived_keys, option_names
 from gossamer.experiment.experiment_file import without_fleet_weights
 from gossamer.experiment.idle.findings import value_of
-from gossamer.experiment.own_rules import have_same_class
+from gossamer.experiment.own_rules import OwnRules, have_same_class
 from gossamer.experiment.unstated import (
     NEW_DEFAULTS_REVISION,
     former_defaults,
@@ -57,7 +58,7 @@ from gossamer.util.formats import check_format
 from gossamer.util.outcome import TESTED, last_tested, scores_of
 from gossamer.util.table import Table
 
-FORMAT: Final = 1
+FORMAT: Final = 2  # In format 1, the experiment file states every option.
 GIVEN: Final = "given"
 FLEET: Final = "fleet"  # as a run's place
 
@@ -68,6 +69,7 @@ MODEL: Final = "model.npz"
 SAME_SAMPLES: Final = "same_samples"  # in run.json: the last revision that has read the same samples from the data
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
 _INCIDENTAL: Final = (("train", "device"), ("model", "layout"), ("model", "rule_hooks"))
+_MAY_DIFFER: Final = {"experiment.rounds", "data.sha256", "model.weights", "model.node_weights"}  # Callers judge these.
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
     "place": str,
@@ -502,7 +504,27 @@ def as_begun(experiment: Experiment, folder: Path) -> Experiment:
     if experiment.experiment.pace == "free":
         experiment = experiment.with_buffers(recorded.policy.fifo, recorded.link.reassembly)
     sections = {name: as_recorded(getattr(experiment, name), getattr(recorded, name), folder, name) for name in TAGS}
-    return experiment.model_copy(update=sections)
+    experiment = experiment.model_copy(update=sections)
+    if (derived := Derived.of(info)) is None:
+        return experiment
+    begun = _with_derived(experiment, recorded, option_names(derived.options))
+    # The values of other choices could make an invalid experiment, and resuming will name the difference.
+    return experiment if different_keys(recorded, begun).keys() - _MAY_DIFFER else begun
+
+
+def _with_derived(experiment: Experiment, recorded: Experiment, keys: set[str]) -> Experiment:
+    """Take these options from a record, unless the user's files or overrides give them."""
+    from gossamer.rules.methods import METHODS, source_of
+
+    if not experiment.emu.counts_instructions:
+        keys = keys - {"emu.clock"}
+    values = {key: value_of(recorded, key) for key in keys & derived_keys(experiment)}
+    experiment = filled(experiment, values)
+    policy = experiment.policy
+    if not isinstance(policy, OwnRules) or policy.name not in map(source_of, METHODS):
+        return experiment
+    own = {option: values[key] for option, _ in policy if (key := f"policy.{option}") in values}
+    return experiment.model_copy(update={"policy": policy.model_copy(update=own)})  # A shipped class has defaults, too.
 
 
 def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
@@ -582,7 +604,8 @@ def read_info(folder: Path) -> dict[str, Any]:
     if not isinstance(info, dict) or not isinstance(info.get("format"), int):
         raise RunError("is not a run record", str(path), _GIVE)
     check_format(info["format"], FORMAT, path, _writer(info))
-    if wrong := [name for name, kind in _NEEDED.items() if not isinstance(info.get(name), kind)]:
+    needed = _NEEDED | ({DERIVED: dict} if info["format"] > 1 else {})
+    if wrong := [name for name, kind in needed.items() if not isinstance(info.get(name), kind)]:
         raise RunError(
             f"is damaged: {', '.join(wrong)} missing or wrong", str(path), "restore the file, or run it again"
         )
@@ -593,7 +616,7 @@ def read_recorded_experiment(folder: Path, info: Mapping[str, Any]) -> Experimen
     """Read the experiment of a record. Raises RunError where it has options that came later than this version."""
     path = folder / EXPERIMENT
     try:
-        return load_experiment(path, run_files=False)
+        return load_experiment(path, run_files=False, as_recorded=True)
     except ExperimentError as error:
         unknown = [problem.key for problem in error.problems if problem.what.startswith("unknown ")]
         if not unknown:

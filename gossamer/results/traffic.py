@@ -8,6 +8,7 @@ from typing import Any, Final
 from numpy.typing import NDArray
 
 from gossamer.experiment import Experiment, broken_assumptions, ranges
+from gossamer.experiment.derived import default_buffer
 from gossamer.experiment.frames import can_have_independent_frames, has_independent_frames
 from gossamer.results.arrivals import arrival_warnings
 from gossamer.spec.constants import PolicyKind
@@ -58,8 +59,7 @@ def _dropped(experiment: Experiment, dropped: int) -> Iterator[str]:
     if not dropped:
         return
     link, what = experiment.link, f"{dropped:,} frames or incomplete messages were dropped in reassembly"
-    unset = experiment.model_copy(update={"link": link.model_copy(update={"reassembly": None})})
-    needed = unset.resolved().link.reassembly or 0
+    needed = default_buffer(experiment, "link.reassembly")
     if (link.reassembly or needed) < needed:
         yield f"{what}, which has room for {link.reassembly} of {needed} senders; raise link.reassembly to {needed}"
     elif link.jitter_ms or link.overtaking:

@@ -9,7 +9,7 @@ from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment import Experiment, load_data, load_experiment, place_problems
 from gossamer.experiment.trained_scaling import TrainedScaling, scaling_files
 from gossamer.job import Job
-from gossamer.results.recorded import MODEL, as_begun
+from gossamer.results.recorded import EXPERIMENT, MODEL, as_begun
 from gossamer.runs.memory import check_experiment_fits, check_job_fits
 
 
@@ -27,7 +27,8 @@ def prepare(
     """
     from gossamer import preparing
 
-    experiment = load(path, overrides)
+    is_own_file = resumed is not None and path.resolve() == (resumed / EXPERIMENT).resolve()
+    experiment = load(path, overrides, as_recorded=is_own_file)
     if resumed is not None:
         experiment = as_begun(experiment, resumed)
     try:
@@ -59,10 +60,10 @@ def _check_same_scaling(job: Job, folder: Path) -> None:
         raise RunError("began with another scaling than that of its first weights", str(folder), fix)
 
 
-def load(path: Path, overrides: Sequence[str]) -> Experiment:
+def load(path: Path, overrides: Sequence[str], *, as_recorded: bool = False) -> Experiment:
     """Load an experiment; if it is wrong, what is wrong with its data's files is told as well."""
     try:
-        return load_experiment(path, overrides)
+        return load_experiment(path, overrides, as_recorded=as_recorded)
     except ExperimentError as error:
         data = load_data(path, overrides)
         if data is None or data.file is None:

@@ -14,6 +14,8 @@ from typing import Any
 
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line, dump, names_rules, split
+from gossamer.experiment._load import Tables
+from gossamer.experiment.derived import DERIVED, Derived, digest_of
 from gossamer.experiment.named_files import PATHS
 from gossamer.experiment.own_rules import CODE_KEYS
 from gossamer.experiment.public_rows import PUBLIC_ROWS
@@ -92,8 +94,10 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
         request = RunRequest(Path(), (), "sim", "auto", folder, not is_new, None)
         if "callback" in recipe.tables.get("metrics", {}):
             request = replace(request, callback=_StoredColumns(extra))
-        tables = _tables(recipe, out)
-        run = _simulate(tables, request, watcher, is_trusted)
+        tables = _located(recipe.tables, recipe, out)
+        if (derived := Derived.of({DERIVED: recipe.derived} if recipe.derived else None)) is not None:
+            derived = replace(derived, options=_located(derived.options, recipe, out), choices=digest_of(tables))
+        run = _simulate(tables, derived, request, watcher, is_trusted)
         _keep_features(tables["data"], folder)
     else:
         run = read_run(folder)
@@ -110,8 +114,8 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
     raise RunError(f"does not repeat the study's trial, since {difference}", str(folder), fix)
 
 
-def _tables(recipe: Recipe, out: Path) -> dict[str, dict[str, Any]]:
-    """Return a recipe's experiment with absolute paths, and without its callback."""
+def _located(tables: Tables, recipe: Recipe, out: Path) -> Tables:
+    """Return tables of a recipe with absolute paths, and without the callback."""
 
     def found(name: Any) -> Any:
         if isinstance(name, list | tuple):
@@ -119,7 +123,7 @@ def _tables(recipe: Recipe, out: Path) -> dict[str, dict[str, Any]]:
         places = [Path(folder, name).resolve() for folder in (out, recipe.origin or out)]
         return str(next(filter(Path.exists, places), places[0]))
 
-    tables = copy.deepcopy(recipe.tables)
+    tables = copy.deepcopy(tables)
     tables.get("metrics", {}).pop("callback", None)
     for section, table in tables.items():
         table |= {key: found(table[key]) for key in PATHS.get(section, ()) if table.get(key) is not None}
@@ -129,14 +133,15 @@ def _tables(recipe: Recipe, out: Path) -> dict[str, dict[str, Any]]:
     return tables
 
 
-def _simulate(tables: dict[str, dict[str, Any]], request: RunRequest, watcher: Watcher, is_trusted: bool) -> Run:
+def _simulate(tables: Tables, derived: Derived | None, request: RunRequest, watcher: Watcher, is_trusted: bool) -> Run:
     sources = {f"{section}.{key}": tables.get(section, {}).get(key) for section, key in CODE_KEYS.items()}
     # The experiment is read like that of a run's folder, so it runs only the files that an override names again.
     named = [f"{key}={as_toml_line(source)}" for key, source in sources.items() if is_trusted and names_rules(source)]
     with TemporaryDirectory(prefix="gossamer-") as scratch:
         file = Path(scratch, EXPERIMENT)
         file.write_text(dump(tables), "utf-8", newline="\n")
-        record = {"privacy": {PUBLIC_ROWS: True}}  # The study has checked them.
+        record: dict[str, Any] = {"privacy": {PUBLIC_ROWS: True}}  # The study has checked them.
+        record |= {DERIVED: derived.stored()} if derived else {}
         file.with_name(RUN).write_text(json.dumps(record), "utf-8", newline="\n")
         ending = run_experiment(replace(request, experiment=file, overrides=tuple(named)), watcher)
     if not ending.finished:

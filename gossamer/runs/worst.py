@@ -19,6 +19,8 @@ from typing import Final
 
 from gossamer.errors import GossamerError, RunError
 from gossamer.experiment import Experiment
+from gossamer.experiment._dump import dump
+from gossamer.experiment.derived import portable_values
 from gossamer.runs.cores import Workers
 from gossamer.runs.fault_schedules import REACH, Limits, Schedule, limits_of, size, smaller, with_troubles
 from gossamer.runs.jobs import prepare
@@ -98,7 +100,7 @@ def find_worst(request: WorstRequest, watcher: Watcher) -> Worst:
     found = with_troubles(experiment, schedule).model_copy(update={"experiment": named})
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
-        write_whole(file, found.dumps())
+        write_whole(file, dump(portable_values(found)))
     except OSError as error:
         raise RunError(f"cannot be written: {error.strerror or error}", str(file), "name another with --out") from error
     harm, short = search.known[schedule], schedule in search.short

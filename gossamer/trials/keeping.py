@@ -10,6 +10,7 @@ from typing import Any
 
 from gossamer.errors import RunError
 from gossamer.experiment import TAGS, Experiment, names_rules, split
+from gossamer.experiment.derived import split_options
 from gossamer.experiment.kept_files import GIVEN, copy_small_files
 from gossamer.experiment.named_files import PATHS, with_files
 from gossamer.experiment.own_rules import CODE_KEYS, keep_files
@@ -74,7 +75,9 @@ class _Keeper:
                 kept = file.name if section == "metrics" else relative(str(self._code(experiment, section, file)))
                 tables[section][key] = f"{kept}:{member}"
         is_whole = not any(name.startswith("../") for name in names)
-        return Recipe(results, tables, REVISION, origin=None if is_whole else self._out.as_posix())
+        choices, derived = split_options(experiment, tables)
+        origin = None if is_whole else self._out.as_posix()
+        return Recipe(results, choices, REVISION, origin=origin, derived=derived.stored())
 
     def _inputs(self, experiment: Experiment, section: str) -> dict[Path, Path]:
         options: Any = getattr(experiment, section)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
+import tomllib
 from pathlib import Path
 
 import numpy as np
@@ -12,7 +13,8 @@ import pytest
 
 import gossamer as gs
 from gossamer.cli import main
-from gossamer.experiment import load_experiment
+from gossamer.experiment import dump, load_experiment
+from gossamer.experiment.derived import Derived
 from gossamer.results.corrections import CORRECTIONS, REVISION, Computed, corrections_since, named
 from gossamer.runs.recovering import weights_in_state
 from tests.compatibility.releases import run_released
@@ -150,7 +152,11 @@ def test_resuming_is_refused_with_a_command_that_goes_on(archive, file, run, pla
 
 
 def aged(run: gs.Run, revision: int) -> gs.Run:
-    (run.folder / "run.json").write_text(json.dumps({**run.info, "reading": revision}))
+    info = {key: value for key, value in run.info.items() if key != "derived"}
+    if "derived" in run.info:  # The file of such a run states every option.
+        file = run.folder / "experiment.toml"
+        file.write_text(dump(Derived.of(run.info).added_to(tomllib.loads(file.read_text()))))
+    (run.folder / "run.json").write_text(json.dumps(info | {"format": 1, "reading": revision}))
     return gs.load(run.folder)
 
 

@@ -336,7 +336,7 @@ def test_the_users_own_files_travel_along(tmp_path: Path) -> None:
     (tmp_path / "cluster").rename(tmp_path / "elsewhere")
     (here / "my data.csv").unlink()
     after = load_experiment(tmp_path / "elsewhere" / "experiment.toml")
-    assert different_keys(before.resolved(), after) == {}
+    assert different_keys(before.resolved(), after.resolved()) == {}
     assert after.data.files == (str(tmp_path / "elsewhere" / "data" / "my data.csv"),)
     assert prepare(after).image == image
     dockerfile = (tmp_path / "elsewhere" / "Dockerfile").read_text()

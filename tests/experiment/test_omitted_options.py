@@ -63,7 +63,7 @@ def test_a_run_records_them_and_resumes():
     run = gs.run(write("mine.toml", BARE), show=False)
     assert run.folder.name == "mine-sim"
     head = tomllib.loads((run.folder / "experiment.toml").read_text())["experiment"]
-    assert (head["name"], head["seed"]) == ("mine", 1)
+    assert (head["name"], run.info["derived"]["options"]["experiment"]["seed"]) == ("mine", 1)
     assert gs.compare(run, gs.run(tomllib.loads(BARE), show=False)).agree
     assert len(gs.run("mine.toml", set={"experiment.rounds": 3}, resume=True, show=False).score) == 3
 

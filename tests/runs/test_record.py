@@ -198,7 +198,7 @@ def test_damage_is_named(tmp_path: Path, experiment: Experiment) -> None:
     with pytest.raises(RunError, match="metrics.jsonl:5: not a row"):
         read_run(tmp_path / "a")
     (tmp_path / "a" / "run.json").write_text('{"format": 99}')
-    with pytest.raises(RunError, match="format 99.*up to 1"):
+    with pytest.raises(RunError, match="format 99.*up to 2"):
         read_run(tmp_path / "a")
     assert is_run(tmp_path / "a") and not is_run(tmp_path)
 

@@ -337,7 +337,7 @@ def test_a_study_of_an_earlier_release_opens_once_it_is_repeated(capsys):
 
 @pytest.mark.parametrize(
     ("content", "words"),
-    [(b"cut", "is damaged; delete it"), (gzip.compress(json.dumps({"format": 2}).encode()), "has format 2")],
+    [(b"cut", "is damaged; delete it"), (gzip.compress(json.dumps({"format": 3}).encode()), "has format 3")],
 )
 def test_an_unreadable_list_of_trials_is_named(content, words, capsys):
     study = study_of(seeds=1)

@@ -112,18 +112,21 @@ def write(
     # In Kubernetes all clusters of a namespace have their services in one place.
     broker = f"{cluster_name(run)}-broker" if kind == "kubernetes" else "broker"
     emu = {"backend": "remote", "run": run, "broker": f"mqtt://{broker}:{BROKER_PORT}"}
-    here = Experiment.model_validate({**dict(experiment), "emu": experiment.emu.model_copy(update=emu)}).resolved()
+    here = experiment.model_copy(update={"emu": experiment.emu.model_copy(update=emu)}).resolved()
     remote, files, rules = _travelling(here)
     if (room := experiment.network.layers_room) > LAYERS_MAX:
         rules.append(str(room))
     key = secrets.token_hex(KEY_BYTES)
     group_size = min(group_size, experiment.experiment.nodes)
     needs = Needs.of(job or prepare(experiment), group_size)
-    texts = _WRITERS[kind](
-        Cluster(remote, image, key, tuple(flags), group_size, needs, batches, digest_of(files) if files else None)
-    )
+    cluster = Cluster(remote, image, key, tuple(flags), group_size, needs, batches, digest_of(files) if files else None)
+    texts = _WRITERS[kind](cluster)
     secret = [_KEY_FILE, *(name for name, text in texts.items() if key in text)]
-    texts |= {EXPERIMENT: remote.dumps(), BROKER_FILE: BROKER_CONTENTS, "Dockerfile": dockerfile(bool(files), rules)}
+    texts |= {
+        EXPERIMENT: cluster.experiment_text,
+        BROKER_FILE: BROKER_CONTENTS,
+        "Dockerfile": dockerfile(bool(files), rules),
+    }
     table = experiment.data.table_format
     extras = ["emu", table.extra] if table and table.extra else ["emu"]
     needed = list(requirements(extras))

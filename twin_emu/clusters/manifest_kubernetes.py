@@ -69,7 +69,7 @@ def kubernetes(cluster: Cluster) -> dict[str, str]:
     node = _pod(cluster, "node", node_words(cluster, _INDEX, f"{name}-gateway"), cluster.needs.nodes)
     coordinator = _pod(cluster, "coordinator", coordinator_words(cluster), cluster.needs.coordinator)
     coordinator["terminationGracePeriodSeconds"] = _GRACE_S
-    configs = {EXPERIMENT: cluster.experiment.dumps(), BROKER_FILE: BROKER_CONTENTS}
+    configs = {EXPERIMENT: cluster.experiment_text, BROKER_FILE: BROKER_CONTENTS}
     coordinator_job = _job(name, "coordinator", coordinator, 1, "Never")
     coordinator_job["spec"]["podFailurePolicy"] = {"rules": _COORDINATOR_FAILURES}
     storage = f"{_RECORD_MIB + cluster.experiment.emu.log_mib}Mi"

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from gossamer.experiment import Experiment
+from gossamer.experiment._dump import dump
+from gossamer.experiment.derived import portable_values
 from gossamer.twin_emu.clusters.manifest_image import CODE_VARIABLE, FILES_VARIABLE, PLACE, code_digest
 from gossamer.twin_emu.clusters.manifest_needs import Needs
 from gossamer.util.keys import KEY_FILE_VARIABLE
@@ -44,6 +46,11 @@ class Cluster:
     needs: Needs
     batches: bool  # Whether the gateway puts many frames into one MQTT message.
     files: str | None = None  # The digest of the experiment's own files, if it has any.
+
+    @property
+    def experiment_text(self) -> str:
+        """Return the experiment file that all parts read."""
+        return dump(portable_values(self.experiment))
 
     @property
     def groups(self) -> int:

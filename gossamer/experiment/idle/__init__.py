@@ -1,7 +1,7 @@
 """Find the options that can have no effect, given the rest of an experiment.
 
 They are warnings rather than errors, because the result is the one that the options describe, and a grid or an
-override may well leave an option without a use. A record writes out every default, so an
+override may well leave an option without a use. A loaded record states every default, so an
 option counts as given only if it differs from its default. tests/methods/test_idle_options.py changes each option of
 each policy, and compares these findings with what the change does to a run.
 """

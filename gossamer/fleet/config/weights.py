@@ -15,6 +15,8 @@ from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment.architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment.data import DataSection
+from gossamer.experiment.derived import Derived
+from gossamer.experiment.kept_files import record_info
 from gossamer.experiment.model_layers import MisfitError
 from gossamer.experiment.quantity_layers import narrowed
 from gossamer.fleet.config.converting import ConversionError, Rewriter
@@ -95,5 +97,7 @@ def _read(source: Path) -> tuple[dict[str, Any], bool]:
             about = json.loads(str(archive["about"]))
         model = layer_options(about["model"])
         return narrowed(model) if about.get("target") else model, about["front"] is not None
-    tables = read_toml(folder / "experiment.toml").tables
+    tables = read_toml(file := folder / "experiment.toml").tables
+    if (derived := Derived.of(record_info(file))) is not None:
+        tables = derived.added_to(tables)
     return layer_options(tables["model"]), DataSection(**frozen_tables(tables["data"])).kind == "fleet"

@@ -22,7 +22,7 @@ from gossamer.fleet.trial.study_file import FleetOutcome, load_fleet_study
 from gossamer.fleet.trial.study_report import FleetEnding
 from gossamer.fleet.weights.recorded_lessons import IDLE_APP
 from gossamer.preparing import prepare
-from gossamer.record import read_run
+from gossamer.record import different_keys, read_run
 from gossamer.trials import load_study
 from gossamer.trials.outputs import write_outputs
 from tests.archives import unpack
@@ -92,6 +92,20 @@ def test_an_experiment_takes_the_tables_that_it_lacks_from_the_fleet() -> None:
     assert (loaded.experiment.rounds, loaded.model.layers, loaded.data.validation) == (8, (12, 2), 0)
     assert (loaded.train.batch, loaded.train.local_steps, loaded.train.lr) == (5, 20, 0.1)
     assert (loaded.policy.name, loaded.policy.bits, loaded.schedule.policy) == ("gist", 8, "adastair")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("chosen", [[], ["train.batch=5", "policy.bits=4"], ["policy.name=dpsgd"]])
+def test_a_runs_own_file_takes_the_fleets_settings_and_plan_again(chosen: list[str]) -> None:
+    Path("levels.toml").write_text(FLEET.replace("burst_rounds = 8\n", ""))
+    assert main(["run", "sim.toml", "--out=run", *(f"--set={text}" for text in chosen)]) == 0
+    assert (
+        "[burst]" not in Path("run/experiment.toml").read_text()
+        and read_run(Path("run")).experiment.burst.sharing_rounds
+    )
+    for change in [], ["experiment.seed=2"], ["experiment.rounds=3"], ["experiment.pace=free"], ["train.lr=0.3"]:
+        own = load_experiment("run/experiment.toml", change).resolved()
+        assert different_keys(own, experiment(*chosen, *change).resolved()) == {}
 
 
 def test_the_digest_follows_the_samples_but_not_how_the_fleet_learns() -> None:
