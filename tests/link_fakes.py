@@ -14,6 +14,7 @@ from gossamer.job import Job
 from gossamer.preparing import prepare
 from gossamer.spec.constants import (
     COORDINATOR,
+    FEATURE_SKIP_CHECKPOINT,
     METRIC_WORDS,
     NONCE_BYTES,
     SPEC_VERSION_PLAIN,
@@ -99,7 +100,9 @@ class FakeNode:
             "arena_bytes": 5000 + self.id,
             "nonce": self.nonce,
         } | self.hello
+        round_, self.round = self.round, FEATURE_SKIP_CHECKPOINT  # HELLO has the features in this field.
         self.say(MessageType.HELLO, Hello(**words).pack())
+        self.round = round_
 
     @property
     def frames_sent(self) -> int:

@@ -19,7 +19,6 @@ from gossamer.runs.stored_study import StoredStudy
 from gossamer.runs.studying import kept_in
 from gossamer.system import IS_LINUX
 from gossamer.trials import is_fleet_study, load_study
-from gossamer.trials.begun import as_begun
 
 
 def show_live(path: Path, port: int, out: Path | None, cache: Path | None) -> None:
@@ -55,7 +54,7 @@ def _subject(path: Path, out: Path | None, cache: Path | None) -> Subject:
             raise RunError("is a study of a fleet, which has no live page", str(path), "open its report.html")
         study = load_study(path)
         folder, kept = kept_in(study, out, cache)
-        return LiveStudy(StoredStudy(as_begun(study, kept)[0], kept, folder).describe)
+        return LiveStudy(StoredStudy(study, kept, folder).describe)
     if (path / "trials").is_dir():
         raise RunError("holds a study", str(path), "give the study's file, and this folder as --out")
     if out or cache:

@@ -180,11 +180,6 @@ class Coordinator:
                 self._attendance.begin_absence(node, rounds)
         self._continue_from(checkpoints, rounds)
         self._bring_back(partial(self._rejoin, committed=rounds), needs_all=self._remote is None)
-        if self._schedule.every != 1 and (older := [node for node in hellos if not self._may_skip(node)]):
-            self._say(
-                f"note: older firmware ignores time.checkpoint_every and saves every round (node {ranges(older)}); "
-                "flash it again, or --resume after a failure may have to begin at round 0"
-            )
         return rounds
 
     def _gather_hellos(self) -> dict[int, Hello]:
@@ -314,6 +309,9 @@ class Coordinator:
             if mine != its:
                 what = f"{name} {its} instead of {mine}"
                 raise NodeLostError([node], what, mend="build and start it from this version")
+        if self._schedule.every != 1 and not self._dialogue.has_feature(node, FEATURE_SKIP_CHECKPOINT):
+            what = "its firmware cannot follow time.checkpoint_every"
+            raise NodeLostError([node], what, mend="build and start it from this version")
 
     def _provision(self, nodes: Iterable[int]) -> None:
         """Give nodes their shards: to all at once, to each chunk by chunk."""
@@ -394,10 +392,10 @@ class Coordinator:
         reports: dict[int, Metrics] = {}
         nodes = self._present_nodes(number)
         while nodes:
-            reports |= self._exchange.commit({node: self._commit_payload(node, savers[node]) for node in nodes})
+            reports |= self._exchange.commit({node: self._commit_payload(savers[node]) for node in nodes})
             nodes = sorted(set(self._bring_back(self._repeat)).intersection(self._present_nodes(number)))
         reports = {node: report for node, report in reports.items() if node not in self._dialogue.gone}
-        saved = {node for node in reports if savers[node] or not self._may_skip(node)}
+        saved = {node for node in reports if savers[node]}
         self._log_round(number, reports, saved)
         for node in sorted(self._dialogue.gone & self._last_seqs.keys()):
             self.unfinished.append(UnfinishedRound(node, number, self._last_seqs[node]))
@@ -408,17 +406,14 @@ class Coordinator:
 
     # --- checkpoints -------------------------------------------------------------------------------------------------
 
-    def _may_skip(self, node: int) -> bool:
-        return self._schedule.every != 1 and self._dialogue.has_feature(node, FEATURE_SKIP_CHECKPOINT)
-
-    def _commit_payload(self, node: int, saves: bool) -> bytes:
-        return bytes([COMMIT_SKIP_CHECKPOINT]) if not saves and self._may_skip(node) else b""
+    def _commit_payload(self, saves: bool) -> bytes:
+        return b"" if saves else bytes([COMMIT_SKIP_CHECKPOINT])
 
     def _log_round(self, number: int, reports: dict[int, Metrics], saved: set[int]) -> None:
         rounds = {}
         for node in reports:
             self._note_commit(node, number, node in saved)
-            if self._log.limit_bytes is not None or self._may_skip(node):
+            if self._log.limit_bytes is not None or self._schedule.every != 1:
                 given = self._told[node], self._round_payload(node), self._exchange.delivered_to(node)
                 rounds[node] = LoggedRound(*given, node in saved, int(reports[node].words["weights_crc"]))
         if rounds:
@@ -468,7 +463,7 @@ class Coordinator:
                 self._tell_peers_of(node, own.peers)
             payloads = {node: own.round_payload for node, own in logged.items()}
             exchange.repeat(payloads, {node: own.deliveries for node, own in logged.items()})
-            reports = exchange.commit({node: self._commit_payload(node, own.is_saved) for node, own in logged.items()})
+            reports = exchange.commit({node: self._commit_payload(own.is_saved) for node, own in logged.items()})
         for node, report in reports.items():
             self._note_commit(node, number, logged[node].is_saved)
             if report.words["weights_crc"] != logged[node].weights_crc:

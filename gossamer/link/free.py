@@ -300,7 +300,7 @@ class FreeCoordinator(Coordinator):
         self._keep(Entry("round", node, (number,)))
 
     def _send_commit(self, node: int, number: int) -> None:
-        payload = self._commit_payload(node, self._schedule.ends_interval(number + 1))
+        payload = self._commit_payload(self._schedule.ends_interval(number + 1))
         self._dialogue.send_of(node, number, MessageType.COMMIT, payload)
         self._keep(Entry("commit", node, (number,)))
 

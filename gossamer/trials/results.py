@@ -274,15 +274,6 @@ class Cache:
         """Return the digests of the trials that have a file."""
         return {path.stem for path in self._folder.glob("*.npz")}
 
-    def digests_before(self, revision: int) -> set[str]:
-        """Return the digests of the trials that an earlier revision computed."""
-        found = set()
-        for path in self._folder.glob("*.npz"):
-            with suppress(*UNREADABLE), path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
-                if revision_of(arrays) < revision:
-                    found.add(path.stem)
-        return found
-
     def paths(self, trial: Trial) -> list[Path]:
         """List the files that may have a trial's result, in the order in which they count."""
         return [*(self._folder / f"{digest}.npz" for digest in trial.digests), *self._earlier_paths(trial)]

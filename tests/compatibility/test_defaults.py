@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tomllib
 from pathlib import Path
 from typing import get_args
 
@@ -78,7 +77,7 @@ def test_a_record_states_the_defaults():
     options = [*REGRESSION, "train.dp_noise=1", "train.dp_repeatable=true", "policy.name=dpsgd"]
     options += ["data.test_fraction=0.2"]
     assert main(["run", "tiny.toml", *(f"--set={one}" for one in options), "--engine=numpy", "--out=run"]) == 0
-    stated = tomllib.loads(Path("run/experiment.toml").read_text())
+    stated = json.loads(Path("run/run.json").read_text())["derived"]["options"]
     expected = {
         "data": {"hold_out": "auto", "test_max": 6_666_666},
         "train": {"dp_delta": 1e-5, "dp_clip": 1.0, "task_options": {"standardize": True}},
@@ -200,15 +199,14 @@ def test_runs_and_studies_of_recent_releases_go_on(release, capsys):
         assert np.array_equal(resumed.tensor_crcs, then.tensor_crcs) and resumed.cost.seconds == then.cost.seconds
     before = [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()]
     capsys.readouterr()
+    assert main([*study[:2], "--out=new", "--cache=s/trials", "--jobs=1"]) == 0
+    assert "0 of them cached" in capsys.readouterr().err, "today's defaults give other trials"
+    former = ", ".join(_as_toml(f"{key}={value}") for key, value in FORMER.items())
+    Path("s.toml").write_text(Path("s.toml").read_text().replace("seeds = 1", f"seeds = 1\nset = {{ {former} }}"))
     assert main(study) == 0
-    said = capsys.readouterr().err
-    assert "emu.clock" not in said, "no trial has emulated nodes"
-    assert "4 runs, 4 of them cached" in said and mentions(said, "keeps that release's defaults", "max_norm=1000")
+    # These releases named a trial also by the defaults that it stated, as the private one does.
+    assert "4 runs, 3 of them cached" in capsys.readouterr().err
     assert [row.rpartition(",")[0] for row in Path("s/table.csv").read_text().splitlines()] == before
-    Path("s.toml").write_text(Path("s.toml").read_text().replace("seeds = 1", "seeds = 2"))
-    for out, limit in ("s", 1000), ("new", None):
-        ended = gs.study("s.toml", out=out, jobs=1, show=False)
-        assert {trial.experiment.policy.max_norm for trial in ended.ending.study.trials} == {limit}
 
 
 @pytest.mark.long

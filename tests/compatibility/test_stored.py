@@ -168,10 +168,18 @@ def test_a_journal_is_replayed_up_to_a_merge_that_was_no_mean(capsys: pytest.Cap
     assert mentions("".join(capsys.readouterr()), "first difference", "node 5", "negative weight")
 
 
+def state_former_defaults() -> None:
+    """Take the upgrade step with which a study from before 0.28.0 keeps its trials."""
+    former = '"policy.frames" = "joined", "policy.max_norm" = 1000, "radio.kind" = "none", "time.checkpoint_every" = 1'
+    text = Path("study.toml").read_text().replace('"experiment.rounds" = 3', f'"experiment.rounds" = 3, {former}')
+    Path("study.toml").write_text(text.replace('"faults.liars" = 1', '"faults.liars" = 1, "faults.lie" = "flip"'))
+
+
 @pytest.mark.long
 def test_a_finished_study_is_found_finished(capfd: pytest.CaptureFixture[str]) -> None:
     """Later corrections affect its free trial and the one on a table, so those run again."""
     before = set(Path("trials").iterdir())
+    state_former_defaults()
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 0
     assert "6 runs, 4 of them cached" in capfd.readouterr().err
     now, then = (list(csv.DictReader(Path(table).read_text().splitlines())) for table in ("out/table.csv", "table.csv"))
@@ -249,9 +257,9 @@ def test_records_of_a_newer_version_are_refused_by_name(capsys: pytest.CaptureFi
     Path("run/experiment.toml").write_text(experiment.replace("[link]\n", '[link]\ncolour = "grey"\n'))
     assert main(["report", "run"]) == 2
     assert mentions(said := capsys.readouterr().err, "gossamer 7.0", "options") and "link.colour" in said
-    Path("run/run.json").write_text(json.dumps(info | {"format": 2}))
+    Path("run/run.json").write_text(json.dumps(info | {"format": 3}))
     assert main(["report", "run"]) == 2
-    assert mentions(capsys.readouterr().err, "gossamer 7.0", "format 2", "up to 1")
+    assert mentions(capsys.readouterr().err, "gossamer 7.0", "format 3", "up to 2")
 
 
 @pytest.mark.long
@@ -284,5 +292,6 @@ def test_newer_states_and_trials_are_refused(capsys: pytest.CaptureFixture[str])
         np.savez(path, **arrays | {"format": np.array(99)})
     assert main(["run", "tiny.toml", "--engine", "numpy", "--out", "cut-numpy", "--resume"]) == 2
     assert mentions(capsys.readouterr().err, "cut-numpy/state/numpy.npz", "newer")
+    state_former_defaults()
     assert main(["study", "study.toml", "--cache", "trials", "--out", "out"]) == 2
     assert "was written by a newer gossamer" in capsys.readouterr().err

@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 from gossamer import twin_sim
-from gossamer.errors import NodeLostError
+from gossamer.errors import NodeLostError, RunError
 from gossamer.job import Job
 from gossamer.link.lines import Line, NodeLog
 from gossamer.native import executable
@@ -293,15 +293,9 @@ class Mixed(Troubled):
 
 
 @pytest.mark.long
-def test_older_firmware_saves_every_round_beside_newer(tmp_path: Path, released: Path) -> None:
-    job = job_of(tmp_path, 4)
-    killer = Killer((1, MessageType.DONE, 6, 1), (2, MessageType.COMMIT, 6, 2))
-    place = Mixed(job, tmp_path, killer, released, {1, 3})
-    rows = rounds_of(place, 10)
-    assert mentions(place.told[0][1]["why"], "time.checkpoint_every", "1, 3")
-    assert saved(tmp_path) == [[8, 10], [9, 10]] * 2
-    assert [killer.begun[node][7] for node in (1, 2)] == [6, 4]
-    assert_resumes(Mixed(job, tmp_path, killer, released, {1, 3}), job, tmp_path, rows, 10)
+def test_firmware_that_cannot_skip_checkpoints_is_refused(tmp_path: Path, released: Path) -> None:
+    with pytest.raises(RunError, match=r"node 1.*time\.checkpoint_every"):
+        rounds_of(Mixed(job_of(tmp_path, 4), tmp_path, Killer(), released, {1, 3}), 10)
 
 
 @pytest.mark.long
@@ -310,7 +304,7 @@ def test_newer_firmware_continues_from_any_checkpoint_of_older(
     tmp_path: Path, released: Path, has_run_id: bool
 ) -> None:
     job = job_of(tmp_path, 4)
-    rows = crash_after(Mixed(job, tmp_path, Killer(), released, range(4)), 5)
+    rows = crash_after(Mixed(job_of(tmp_path, 1), tmp_path, Killer(), released, range(4)), 5)
     if not has_run_id:  # An older coordinator wrote only these keys.
         file = tmp_path / "state/coordinator.json"
         kept = json.loads(file.read_text())

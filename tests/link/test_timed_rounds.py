@@ -8,7 +8,7 @@ from gossamer.errors import RunError
 from gossamer.link import Coordinator
 from gossamer.link.free import FreeCoordinator
 from gossamer.link.journal import Journal, read_journal
-from gossamer.spec.constants import FEATURE_SKIP_CHECKPOINT, TAG_BYTES, MessageType
+from gossamer.spec.constants import TAG_BYTES, MessageType
 from gossamer.spec.wire import Header
 from gossamer.timing.timeline import Timeline
 from tests.link.timed import TimedLine
@@ -19,10 +19,7 @@ ROUND, COMMIT, PROVISION = MessageType.ROUND, MessageType.COMMIT, MessageType.PR
 
 
 def line_of(job):
-    nodes = [FakeNode(node, job, lambda *_: ()) for node in range(2)]
-    for node in nodes:
-        node.round = FEATURE_SKIP_CHECKPOINT  # HELLO has the features in this field.
-    return TimedLine(nodes)
+    return TimedLine([FakeNode(node, job, lambda *_: ()) for node in range(2)])
 
 
 def test_samples_go_in_full_frames_and_the_time_left_is_that_of_the_largest_shard(tmp_path):

@@ -8,8 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossamer.errors import ExperimentError
-from tests.methods.tiny import Trace, assert_close, experiment, run
+from tests.methods.tiny import Trace, assert_close, run
 
 
 def pair(folder: Path, name: str, **policy: Any) -> Trace:
@@ -53,8 +52,3 @@ def test_sdfa_sends_thirds_of_the_model(reshuffle: bool, tmp_path: Path) -> None
     ranges = [[], [0, 1, 2, 3], [4, 5, 6, 7], [8, 9, 10, 11]]
     assert all(places in ranges for places in changed) != reshuffle
     assert (len({tuple(places) for places in changed if places}) > 3) == reshuffle
-
-
-def test_the_plain_methods_point_to_these(tmp_path: Path) -> None:
-    with pytest.raises(ExperimentError, match="tinygist_sdfa"):
-        experiment(tmp_path, "sdfa", policy={"threshold": 5})

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from gossamer import preparing, twin_sim
-from gossamer.errors import CoreError, ExperimentError
+from gossamer.errors import CoreError, ExperimentError, GossamerError
 from gossamer.experiment import load_experiment
 from gossamer.experiment.rules_plan import rules_warnings
 from gossamer.rules import RulesError, load
@@ -159,7 +159,7 @@ def test_looking_at_a_batch_changes_no_bit(case, tmp_path):
 
 
 @pytest.mark.long
-def test_c_that_an_earlier_release_generated_still_gets_its_targets(tmp_path, monkeypatch):
+def test_c_that_cannot_write_its_targets_is_refused(tmp_path, monkeypatch):
     table, rows = ClassWriter.table, []
 
     def earlier(writer):
@@ -168,7 +168,8 @@ def test_c_that_an_earlier_release_generated_still_gets_its_targets(tmp_path, mo
 
     monkeypatch.setattr(ClassWriter, "table", earlier)
     job = combined_job(tmp_path, "classes", None, "Smoothed")
-    assert first_difference(run(job, "numpy", tmp_path), run(job, "native", tmp_path)) is None
+    with pytest.raises(GossamerError, match="rules"):
+        run(job, "native", tmp_path)
     assert "gs_rules_write_targets," in rows[0]
 
 

@@ -91,12 +91,9 @@ def test_wrong_options_are_named(faults, words):
     [
         (["experiment.pace=free"], ("faults.attack", "lockstep")),
         (["faults.attack=isolation", "policy.name=fedavg"], ("faults.attack", "server")),
-        (["policy.name=ipm"], ("policy.name", 'faults.attack = "ipm"')),
-        (["policy.name=krum", "policy.alie=1.5"], ("policy.alie", 'faults.attack = "alie"', "z = -1.5")),
-        (["policy.name=krum", "policy.ipm=0.5"], ("policy.ipm", "epsilon = 0.5")),
     ],
 )
-def test_what_cannot_be_attacked_and_the_former_attackers(options, words):
+def test_what_cannot_be_attacked(options, words):
     with pytest.raises(ExperimentError) as error:
         load_experiment(written(attack="alie"), options)
     assert mentions(str(error.value), *words)

@@ -128,6 +128,9 @@ bool gs_rules_fit(const gs_node_t *node)
     {
         const gs_rules_node_t view = seen(node, number);
         const gs_rules_class_t *own = class_of(node, number);
+        if (own->needs_targets && !own->write_targets) {
+            return false;
+        }
         if (own->name && (own->kept_bytes(&view) + senders_bytes(node, number) != wanted->kept[number] ||
                           own->scratch_bytes(&view) + targets_bytes(node, number) != wanted->scratch[number])) {
             return false;

@@ -184,7 +184,7 @@ typedef struct {
     const char *sets_steps_at; /* where `begin_round` sets `local_steps`; NULL: it does not */
 
     /* Parts of the core that are linked only if a class names them here. */
-    void (*write_targets)(gs_rules_node_t *node); /* with needs_targets; NULL: classification, without logits */
+    void (*write_targets)(gs_rules_node_t *node); /* with needs_targets */
     void (*lower_samples)(gs_rules_node_t *node); /* if `begin_round` sets `samples` */
 
     /* The array [parameters] that is tested instead of `w` (SPEC.md 14.9). A draft may have none yet, and return NULL. */

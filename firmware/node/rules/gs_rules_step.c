@@ -155,7 +155,6 @@ static uint32_t step_magnitude(const gs_node_t *node, bool omits_weights)
 static void begin_step(gs_rules_node_t *view, const gs_node_t *node, uint32_t number, const gs_batch_t *batch)
 {
     const gs_rules_class_t *rules = class_of(node, number);
-    const gs_model_t *model = &node->config.model;
     *view = seen(node, number);
     view->samples_of_step = batch;
     if (!rules->needs_targets) {
@@ -166,15 +165,7 @@ static void begin_step(gs_rules_node_t *view, const gs_node_t *node, uint32_t nu
     view->targets = view->outputs + view->batch_outputs;
     view->logits = rules->needs_logits ? view->targets + view->batch_outputs : NULL;
     view->logit_gradient = rules->needs_logit_gradient ? (float *)(void *)end - view->batch_outputs : NULL;
-    if (rules->write_targets) {
-        rules->write_targets(view);
-        return;
-    }
-    /* C that was generated before release 0.25.0 names no such function. */
-    memset(view->targets, 0, view->batch_outputs * sizeof(float));
-    for (uint32_t s = 0; s < batch->count; ++s) {
-        view->targets[s * model->classes + batch->samples->labels[gs_batch_row(batch, s)]] = 1.0f;
-    }
+    rules->write_targets(view);
 }
 
 /* Write the gradient of the step's batch and fill the arrays of both views, whose targets are equal; returns the loss. */

@@ -20,11 +20,6 @@ def class_key(prefix: str, name: str) -> str:
     return f"{prefix}-{class_crc(name):08x}"
 
 
-def numbered_removals(prefix: str, count: int) -> Components:
-    """Return what removes the buttons that version 0.2.0 announced, whose keys were the classes' positions."""
-    return {f"{prefix}{position}": {"platform": "button"} for position in range(count)}
-
-
 def class_states(classes: Sequence[str], taken: Collection[str] = ()) -> list[str]:
     """Return a distinct state for each class: its name, in quotes if Home Assistant would alter or misread that."""
     states: list[str] = []

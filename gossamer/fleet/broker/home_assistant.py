@@ -11,7 +11,7 @@ import zlib
 from typing import Any, Final
 
 from gossamer import __version__
-from gossamer.fleet.broker.entities import STATE_CHARACTERS_MAX, class_key, class_states, numbered_removals
+from gossamer.fleet.broker.entities import STATE_CHARACTERS_MAX, class_key, class_states
 from gossamer.fleet.broker.status import NORMAL_MS, requests_of
 from gossamer.fleet.config.config import class_crc
 from gossamer.fleet.config.fleet import Fleet
@@ -46,7 +46,7 @@ def discovery(fleet: Fleet, name: str, board: int, about_ms: int) -> tuple[str, 
             "Trouble", f"[{troubles}] | select | join(', ') or 'no trouble'", entity_category="diagnostic"
         ),
     }
-    components |= _of_learner(fleet) | numbered_removals("label", len(classes))
+    components |= _of_learner(fleet)
     if fleet.own.watches_vibration:
         components |= _of_vibration()
     teaches, asks = fleet.own.home == "teach" and not fleet.learner.learns_normal, requests_of(fleet)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from gossamer import __version__
-from gossamer.fleet.broker.entities import STATE_CHARACTERS_MAX, class_key, numbered_removals
+from gossamer.fleet.broker.entities import STATE_CHARACTERS_MAX, class_key
 from gossamer.fleet.broker.questions import Answerer, Question
 from gossamer.spec.constants import QUESTIONS_KEPT
 
@@ -105,5 +105,5 @@ def questions_discovery(classes: Sequence[str], name: str) -> tuple[str, dict[st
     return f"device/{device}/config", {
         "device": {"identifiers": [device], "name": f"{name} questions", "model": "gossamer fleet answer"},
         "origin": {"name": "gossamer", "sw_version": __version__},
-        "components": numbered_removals("reply_", len(classes)) | components,
+        "components": components,
     }

@@ -382,10 +382,6 @@ class FleetSchedule(Section):
     floor: Positive = 0.005
     reference: Literal["mean", "best", "ema"] = "best"
     loss_ema: Ema = 0.1
-    milestones: Fractions = (0.40, 0.65, 0.75)
-    """Has no effect. It is accepted so that older files still load."""
-    stair_factor: Factor = 8.0
-    """Has no effect. It is accepted so that older files still load."""
 
     def problems(self) -> list[Finding]:
         """Check `patience`. Beside a constant rate, earlier versions accepted an experiment's list of fractions."""
@@ -406,6 +402,13 @@ class FleetSchedule(Section):
             return ScheduleSection(**given)
         shares = ((self.patience - 0.5) / U32_MAX,) * MILESTONES_MAX
         return ScheduleSection(**{**dict(self), "policy": "adaloss", "patience": shares})  # ty: ignore[invalid-argument-type]
+
+
+class StoredSchedule(FleetSchedule):
+    """The same in a fleet's folder, whose file may have two options that had no effect, but are in its image."""
+
+    milestones: Fractions = ScheduleSection().milestones
+    stair_factor: Factor = ScheduleSection().stair_factor
 
 
 class FleetLink(Section):

@@ -50,6 +50,7 @@ from gossamer.fleet.config.config import (
     FleetModel,
     FleetSchedule,
     FleetTrain,
+    StoredSchedule,
     check_fleet,
 )
 from gossamer.fleet.config.config import FleetSection as FleetSection
@@ -280,6 +281,8 @@ class FleetLoader(OtherLoader):
             raise ExperimentError(self._problems)
         if has_bursts:
             self.own = {**self.own, "schedule": RulesSchedule if selects_rules("schedule", name) else ScheduleSection}
+        elif not self._run_files:
+            self.own = {**self.own, "schedule": StoredSchedule}
 
     def _read_schedule(self, schedule: RulesSchedule, policy: Section | None, rounds: int) -> Section:
         """Complete [schedule] from its rule file, of which a stored folder has a copy."""

@@ -52,14 +52,3 @@ def action_warnings(fleet: Fleet, boards: int) -> Iterator[str]:
                 f"warning: pin {action.pin} is on from the start until its first pulse ends; "
                 "for a pin that rests high, replace `start` by active_low = true"
             )
-    if fleet.own.actions and not fleet.learner.learns_normal and _teaches_without_cue(fleet):
-        yield (
-            "warning: the program in main does not call gossamer_cue, so on real boards a lesson can switch the pins; "
-            "call it when the time to speak or show begins, as the starters of `gossamer new` do"
-        )
-
-
-def _teaches_without_cue(fleet: Fleet) -> bool:
-    """Tell whether the project prompts for words or pictures as the starters did before they had cues."""
-    source = b"".join(path.read_bytes() for path in (fleet.path.parent / "main").glob("*.c"))
-    return b"controls_light(true)" in source and b"gossamer_cue" not in source

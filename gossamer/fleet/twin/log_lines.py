@@ -11,7 +11,6 @@ _NUMBERED: Final = re.compile(r"(?:I )?\w+: (heard|say|sees|show) (?:word|class)
 _GOSSAMER: Final = re.compile(r"(?:[EWI] (?:\(.*?\) )?)?gossamer: ")
 _ORDINAL: Final = re.compile(r"the (\d+)(?:st|nd|rd|th) class")  # This is how gs_lesson.c names a class.
 _PIN: Final = re.compile(r"I gpio: pin (\d+) is ([01])")  # The stand-in for ESP-IDF logs this.
-_XIAO_LED: Final = 21  # Projects from before 0.7.0 drive their LED themselves; it is lit while this pin is low.
 
 
 def name_ordinals(line: str, classes: Sequence[str]) -> str:
@@ -28,9 +27,5 @@ def in_plain_words(line: str, classes: Sequence[str]) -> str:
     if (found := _NUMBERED.fullmatch(line)) and 1 <= int(found[2]) <= len(classes):
         return f"{line} ({found[1]} {classes[int(found[2]) - 1]!r}{found[3] or ''})"
     if found := _PIN.fullmatch(line):
-        is_high = found[2] == "1"
-        change = f"sets pin {found[1]} {'high' if is_high else 'low'}"
-        if int(found[1]) == _XIAO_LED:
-            change += f", which switches a XIAO's LED {'off' if is_high else 'on'}"
-        return f"{line} ({change})"
+        return f"{line} (sets pin {found[1]} {'high' if found[2] == '1' else 'low'})"
     return line

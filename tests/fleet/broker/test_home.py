@@ -98,10 +98,9 @@ def test_released_buttons_keep_their_ids_for_as_long_as_their_classes_exist(file
 
 
 @pytest.mark.parametrize("earlier", [b"", b"\xff", b"[]", b'{"components": {"a": 1}}', b'{"components": []}'])
-def test_without_the_earlier_message_the_released_buttons_are_removed(earlier, file_of):
+def test_an_unreadable_earlier_message_is_ignored(earlier, file_of):
     device = replacing(earlier, device_of(file_of(THREE)))
     assert list(buttons(device)) == THREE
-    assert all(device["components"][key] == {"platform": "button"} for key in RELEASED)
 
 
 def test_entities_are_unavailable_while_a_board_has_other_classes(file_of):

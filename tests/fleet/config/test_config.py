@@ -6,6 +6,7 @@ import json
 import re
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossamer.errors import ExperimentError
@@ -66,7 +67,6 @@ def test_another_policy_keeps_the_default_bits(file: Path) -> None:
         ("", 0x5D688D89),
         ("schedule.policy=plateau", 0x06D0EE53),
         ("schedule.policy=plateau schedule.patience=3 schedule.reference=ema", 0xE97523ED),
-        ("schedule.floor=0.01 schedule.stair_factor=3", 0x4A72BCAC),
         ("train.optimizer=adam train.beta1=0.8 train.trainable=all", 0xDCBA3719),
         ("policy.name=epidemic policy.bits=8 link.mtu_bytes=220", 0x322A9B56),
         ("policy.name=gist policy.bits=4 fleet.held_out=0.1 model.init=he", 0xC3471315),
@@ -74,6 +74,18 @@ def test_another_policy_keeps_the_default_bits(file: Path) -> None:
 )
 def test_settings_give_the_words_that_they_gave_in_ed1a498(overrides: str, crc: int, file: Path) -> None:
     assert image_crc(build_node_image(load_fleet(file, overrides.split()))) == crc
+
+
+def test_only_a_stored_fleet_may_have_the_options_of_adastair_without_bursts(file: Path, tmp_path: Path) -> None:
+    fleet = load_fleet(file)
+    scaling = np.ones((2, fleet.own.front.features), np.float32)
+    FleetFolder.write(tmp_path, fleet, build_fleet_image(fleet, scaling=scaling), 2)
+    (tmp_path / "fleet.json").write_text('{"format": 2, "boards": 2, "set": ["schedule.stair_factor=3"]}')
+    for one in file, tmp_path / "fleet-file.toml":
+        one.write_text(f"{one.read_text()}\n[schedule]\nfloor = 0.01\nmilestones = [0.4, 0.65, 0.75]\n")
+    assert image_crc(build_node_image(FleetFolder.read(tmp_path).fleet)) == 0x4A72BCAC  # as in ed1a498
+    with pytest.raises(ExperimentError, match=r"schedule\.milestones: does not apply"):
+        load_fleet(file)
 
 
 @pytest.mark.parametrize(

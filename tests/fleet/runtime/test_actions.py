@@ -127,12 +127,9 @@ def test_an_output_that_cannot_do_what_was_meant_gets_a_warning(
     assert mentions(warning, "pin 4", *words)
 
 
-def test_an_absent_board_and_an_older_starter_get_warnings(tmp_path: Path) -> None:
+def test_an_absent_board_gets_a_warning(tmp_path: Path) -> None:
     fleet = load_fleet(write(tmp_path, EVENTS + action(4, 'toggle = "shaken"', "boards = [4]")))
     assert not list(action_warnings(fleet, 5)) and mentions(action_warnings(fleet, 4), "pin 4", "0 to 3")
-    (tmp_path / "main").mkdir()
-    (tmp_path / "main/main.c").write_text("void teach(void) { controls_light(true); }")
-    assert mentions(action_warnings(fleet, 5), "gossamer_cue")
 
 
 @pytest.mark.long

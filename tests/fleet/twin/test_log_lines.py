@@ -21,8 +21,8 @@ from tests.messages import mentions
         ("I words: say word 1 now", "say 'lights on' now"),
         ("I camera: sees class 1", "sees 'lights on'"),
         ("I camera: show class 2 now", "show 'lights off' now"),
-        ("I gpio: pin 21 is 1", "sets pin 21 high, which switches a XIAO's LED off"),
-        ("I gpio: pin 21 is 0", "sets pin 21 low, which switches a XIAO's LED on"),
+        ("I gpio: pin 21 is 1", "sets pin 21 high"),
+        ("I gpio: pin 21 is 0", "sets pin 21 low"),
         ("I gpio: pin 4 is 0", "sets pin 4 low"),
     ],
 )
