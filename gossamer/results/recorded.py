@@ -26,9 +26,10 @@ from gossamer.experiment import (
     told_apart,
 )
 from gossamer.experiment.defaults import defaults, filled
+from gossamer.experiment.derived import DERIVED, Derived, derived_keys, option_names
 from gossamer.experiment.experiment_file import without_fleet_weights
 from gossamer.experiment.idle.findings import value_of
-from gossamer.experiment.own_rules import have_same_class
+from gossamer.experiment.own_rules import OwnRules, have_same_class
 from gossamer.experiment.unstated import (
     NEW_DEFAULTS_REVISION,
     former_defaults,
@@ -50,14 +51,14 @@ from gossamer.spec.metric import ACCURACY, Metric
 from gossamer.system import quoted
 from gossamer.timing import Cost
 from gossamer.timing.accounts import RoundsUntil
-from gossamer.timing.cost import cost_of
+from gossamer.timing.cost import airtime_of, cost_of
 from gossamer.timing.network import Counts
 from gossamer.timing.workload import Workload
 from gossamer.util.formats import check_format
 from gossamer.util.outcome import TESTED, last_tested, scores_of
 from gossamer.util.table import Table
 
-FORMAT: Final = 1
+FORMAT: Final = 2  # In format 1, the experiment file states every option.
 GIVEN: Final = "given"
 FLEET: Final = "fleet"  # as a run's place
 
@@ -67,6 +68,8 @@ WORKLOAD: Final = "workload.json"
 MODEL: Final = "model.npz"
 SAME_SAMPLES: Final = "same_samples"  # in run.json: the last revision that has read the same samples from the data
 _PLACES: Final = (("data", "file"), ("data", "test_file"), ("data", "labels_file"), ("data", "test_labels_file"))
+_INCIDENTAL: Final = (("train", "device"), ("model", "layout"), ("model", "rule_hooks"))
+_MAY_DIFFER: Final = {"experiment.rounds", "data.sha256", "model.weights", "model.node_weights"}  # Callers judge these.
 _GIVE: Final = "give the folder that `gossamer run` wrote"
 _NEEDED: Final[dict[str, type | tuple[type, ...]]] = {  # of run.json
     "place": str,
@@ -155,7 +158,7 @@ class Recorded:
 
     @property
     def untranslated(self) -> tuple[str, ...]:
-        """The names of the classes that ran as ordinary Python, which boards cannot run yet."""
+        """What ran as ordinary Python, and boards cannot run yet: `the model`, and the names of rule classes."""
         names = self.info.get("untranslated")
         return tuple(map(str, names)) if isinstance(names, list) else ()
 
@@ -253,9 +256,22 @@ class Recorded:
     def cost(self) -> Cost | None:
         """The modelled seconds, joules, airtime, flash wear and battery life of the recorded rounds.
 
-        None for a fleet, for free-running nodes in real time or before version 0.14, and for a run of a version before
-        0.5 until it is resumed. Raises RunError if the run's `workload.json` is damaged.
+        None if the model or its loss needs PyTorch, for a fleet, for free-running nodes in real time or before version
+        0.14, and for a run of a version before 0.5 until it is resumed. Raises RunError if the run's `workload.json` is
+        damaged.
         """
+        usage = self._usage()
+        return None if usage is None else cost_of(self.experiment, *usage)
+
+    @cached_property
+    def airtime_s(self) -> NDArray[np.float64] | None:
+        """The modelled time for which each node transmits, [N]. Unlike `cost`, a run with a PyTorch module has it."""
+        if self.cost is not None:
+            return self.cost.airtime_s
+        usage = self._usage()
+        return None if usage is None else airtime_of(self.experiment, *usage)
+
+    def _usage(self) -> tuple[Workload, Counts] | None:
         path = self.folder / WORKLOAD
         if not self.rounds or self.in_real_time or not path.exists():
             return None
@@ -268,8 +284,7 @@ class Recorded:
         if workload is None:
             raise RunError("is damaged", str(path), "restore it, or repeat the run's command with --resume to write it")
         at_s = self.at_s if self.experiment.experiment.pace == "free" else None
-        counts = Counts.of(self.columns, self.extra, workload, at_s, self.states_s)
-        return cost_of(self.experiment, workload, counts)
+        return workload, Counts.of(self.columns, self.extra, workload, at_s, self.states_s)
 
     def at(self, seconds: float) -> Moment:
         """Return each node's latest score, rounds, bytes and joules so many seconds after the first round began.
@@ -489,14 +504,35 @@ def as_begun(experiment: Experiment, folder: Path) -> Experiment:
     if experiment.experiment.pace == "free":
         experiment = experiment.with_buffers(recorded.policy.fifo, recorded.link.reassembly)
     sections = {name: as_recorded(getattr(experiment, name), getattr(recorded, name), folder, name) for name in TAGS}
-    return experiment.model_copy(update=sections)
+    experiment = experiment.model_copy(update=sections)
+    if (derived := Derived.of(info)) is None:
+        return experiment
+    begun = _with_derived(experiment, recorded, option_names(derived.options))
+    # The values of other choices could make an invalid experiment, and resuming will name the difference.
+    return experiment if different_keys(recorded, begun).keys() - _MAY_DIFFER else begun
+
+
+def _with_derived(experiment: Experiment, recorded: Experiment, keys: set[str]) -> Experiment:
+    """Take these options from a record, unless the user's files or overrides give them."""
+    from gossamer.rules.methods import METHODS, source_of
+
+    if not experiment.emu.counts_instructions:
+        keys = keys - {"emu.clock"}
+    values = {key: value_of(recorded, key) for key in keys & derived_keys(experiment)}
+    experiment = filled(experiment, values)
+    policy = experiment.policy
+    if not isinstance(policy, OwnRules) or policy.name not in map(source_of, METHODS):
+        return experiment
+    own = {option: values[key] for option, _ in policy if (key := f"policy.{option}") in values}
+    return experiment.model_copy(update={"policy": policy.model_copy(update=own)})  # A shipped class has defaults, too.
 
 
 def different_keys(a: Experiment, b: Experiment) -> dict[str, tuple[Any, Any]]:
     """Return the options in which two experiments differ: key -> both values, None where absent.
 
-    Those of [emu], [hil] and [metrics] are left out: how nodes are run and watched makes no other experiment. Nor does
-    where a file of data lies, since its digest says what is in it, or a default that follows from other options.
+    Those of [emu], [hil] and [metrics], and `train.device`, are left out: how nodes are run and watched makes no other
+    experiment. Nor does where a file of data lies, since its digest says what is in it, or a value that follows from
+    other options.
     """
     experiments = a.with_defaults(), b.with_defaults()
     first, second = (_compared(one.values()) for one in experiments)
@@ -514,7 +550,7 @@ def _compared(values: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
         f"{section}.{key}": value
         for section, options in values.items()
         for key, value in told_apart(options, section).items()
-        if section not in ("emu", "hil", "metrics") and (section, key) not in _PLACES
+        if section not in ("emu", "hil", "metrics") and (section, key) not in (*_PLACES, *_INCIDENTAL)
     }
 
 
@@ -568,7 +604,8 @@ def read_info(folder: Path) -> dict[str, Any]:
     if not isinstance(info, dict) or not isinstance(info.get("format"), int):
         raise RunError("is not a run record", str(path), _GIVE)
     check_format(info["format"], FORMAT, path, _writer(info))
-    if wrong := [name for name, kind in _NEEDED.items() if not isinstance(info.get(name), kind)]:
+    needed = _NEEDED | ({DERIVED: dict} if info["format"] > 1 else {})
+    if wrong := [name for name, kind in needed.items() if not isinstance(info.get(name), kind)]:
         raise RunError(
             f"is damaged: {', '.join(wrong)} missing or wrong", str(path), "restore the file, or run it again"
         )
@@ -579,7 +616,7 @@ def read_recorded_experiment(folder: Path, info: Mapping[str, Any]) -> Experimen
     """Read the experiment of a record. Raises RunError where it has options that came later than this version."""
     path = folder / EXPERIMENT
     try:
-        return load_experiment(path, run_files=False)
+        return load_experiment(path, run_files=False, as_recorded=True)
     except ExperimentError as error:
         unknown = [problem.key for problem in error.problems if problem.what.startswith("unknown ")]
         if not unknown:
