@@ -101,7 +101,7 @@ class Architecture:
     @cached_property
     def sizes(self) -> Sizes:
         """How much the module computes. It is measured on the CPU."""
-        return sizes_of(copy_of(self._original, {slot.name for slot in self.slots}), self._samples)
+        return sizes_of(self._original, self._samples)
 
     def nodes_at_once(self, nodes: int, samples: int, *, is_training: bool) -> int:
         """Return how many of these nodes to compute in one call with so many samples each.

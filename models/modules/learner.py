@@ -46,6 +46,11 @@ class Task:
         """The number of batches."""
         return 0 if self.rows is None else len(self.rows)
 
+    @property
+    def samples(self) -> int:
+        """The number of samples in all batches."""
+        return 0 if self.rows is None else self.rows.size
+
 
 class Hooks(Protocol):
     """The methods `loss` and `predict` of the nodes' rules."""
@@ -149,11 +154,11 @@ class Learner:
 
     def outputs(self, tasks: Sequence[Task], x: Tensor | None = None) -> list[F32]:
         """Return each task's outputs [count, C], for common features x [count, d], or else for its rows."""
-        counts = [len(x) if x is not None else np.size(task.rows) for task in tasks]
+        counts = [len(x) if x is not None else task.samples for task in tasks]
         found: list[F32] = [np.zeros(0, np.float32)] * len(tasks)
         with reporting_errors("model"), torch.no_grad():
             for architecture, group, places, _ in self._groups(tasks, max(counts), is_training=False):
-                rows = self._rows([tasks[at] for at in places])[0] if x is None else None
+                rows = self._rows([tasks[at] for at in places])[0] if x is None else torch.empty(0)
                 count, size = max(counts[at] for at in places), architecture.samples_at_once(len(places))
                 parts = []
                 for first in range(0, max(count, 1), size):
@@ -173,7 +178,7 @@ class Learner:
 
         With `is_apart`, a node's random numbers do not depend on the others, so that they can be drawn again.
         """
-        samples = np.size(tasks[0].rows)
+        samples = tasks[0].samples
         for architecture, group, places, vectors in self._groups(tasks, samples, is_training=drops, is_apart=is_apart):
             some = [tasks[at] for at in places]
             with reporting_errors(f"node {some[0].node}, round {some[0].round}"):

@@ -6,13 +6,12 @@ The constants are fitted to peaks that benchmarks/memory_estimates.py measures o
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
 import torch
-from torch import Tensor, nn
+from torch import nn
 
 from gossamer.experiment import Experiment
 from gossamer.experiment.module_layout import ModuleLayout
@@ -20,8 +19,7 @@ from gossamer.experiment.module_section import modules_of
 from gossamer.models.modules.architectures import _ACCELERATOR_NUMBERS, _CPU_NUMBERS, _FEWEST_BATCHED
 from gossamer.models.modules.describing import PROBED_SAMPLES, Form, probed
 from gossamer.models.modules.devices import choose_device
-from gossamer.models.modules.probing import copy_of, tensors_of
-from gossamer.util.seeding import seeded
+from gossamer.models.modules.sizes import sizes_of
 
 _FIRST_USE_BYTES: Final = 25e6  # PyTorch loads its kernels when they are first called.
 _BATCHING_BYTES: Final = 35e6  # `vmap` loads more, and evaluation fills the budget of a call.
@@ -69,29 +67,10 @@ def _sizes_of(experiment: Experiment) -> _Sizes:
 def _measured(modules: Sequence[nn.Module], layout: ModuleLayout) -> _Sizes:
     form = Form(layout.shape, layout.dtype, layout.channels_last)
     rows = np.zeros((PROBED_SAMPLES, layout.input.numbers), np.float32)
+    x = form.of(torch.from_numpy(rows))
     distinct = {repr(module): module for module in modules}.values()
     return _Sizes(
-        activations=max(_activations(module, form.of(torch.from_numpy(rows))) for module in distinct),
+        activations=max(sizes_of(module, x).activations for module in distinct),
         submodules=max(len(list(module.modules())) for module in distinct),
         has_state=any(probed(module, form, rows, is_lenient=True).has_state for module in distinct),
     )
-
-
-def _activations(original: nn.Module, x: Tensor) -> float:
-    """Return the floats for each sample that autograd saves. Weights cancel in the difference of two batches."""
-    module = copy_of(original, set(tensors_of(original))).train()
-
-    def saved_bytes(samples: Tensor) -> int:
-        saved: dict[int, Tensor] = {}  # Holding a tensor keeps its address from being used again.
-
-        def note(tensor: Tensor) -> Tensor:
-            saved[tensor.untyped_storage().data_ptr()] = tensor.detach()
-            return tensor.detach()
-
-        with seeded(0), torch.enable_grad(), torch.autograd.graph.saved_tensors_hooks(note, lambda tensor: tensor):
-            module(samples)
-        return sum(tensor.untyped_storage().nbytes() for tensor in saved.values())
-
-    with suppress(Exception):  # Rules may call the module in their own way.
-        return max(x[0].numel(), (saved_bytes(torch.cat([x, x])) - saved_bytes(x)) / (4 * len(x)))
-    return x[0].numel()

@@ -10,7 +10,7 @@ from torch import Tensor, nn
 from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.nn.modules.conv import _ConvNd
 
-from gossamer.models.modules.probing import tensors_of
+from gossamer.models.modules.probing import copy_of, tensors_of
 from gossamer.util.seeding import seeded
 
 
@@ -22,8 +22,9 @@ class Sizes(NamedTuple):
     products: int  # the multiplications of dense, convolutional and recurrent layers, for one sample
 
 
-def sizes_of(module: nn.Module, x: Tensor) -> Sizes:
-    """Run a module that is no longer needed, and count what its layers return and what autograd keeps."""
+def sizes_of(original: nn.Module, x: Tensor) -> Sizes:
+    """Run a copy of a module, and count what its layers return and what autograd keeps."""
+    module = copy_of(original, set(tensors_of(original)))
     own = {one.untyped_storage().data_ptr() for one in tensors_of(module).values()}
     kept: dict[int, Any] = {}  # They stay alive, so that no two have one address.
     products = [0]

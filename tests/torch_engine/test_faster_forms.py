@@ -41,13 +41,13 @@ class Attending(nn.Module):
         self.heads, self.out = nn.MultiheadAttention(4, 2), nn.Linear(4, 3)
 
     def forward(self, x):
-        x = x.transpose(0, 1) / 2
+        x = x.transpose(0, 1)
         x, mean = self.heads(x, x, x)
         each = self.heads(x, x, x, average_attn_weights=False)[1]
         x = x + self.heads(x, x, x, attn_mask=x.new_ones(3, 3).triu(1).bool())[0] + self.heads(x, x + 1, x)[0]
-        x = (mean + each[:, 1]) @ x.transpose(0, 1)
+        x = (mean + each[:, 1]) / 4 @ x.transpose(0, 1)
         for options in ({}, {"is_causal": True}, {"scale": 0.0}):
-            x = torch.tanh(x + functional.scaled_dot_product_attention(x, x, x, **options))
+            x = (x + functional.scaled_dot_product_attention(x, x, x, **options)) / 2
         return self.out(x.mean(1))
 
 
@@ -104,7 +104,7 @@ def test_a_recurrent_module_has_a_gradient_in_evaluation_mode(tmp_path):
     gradients = torch.autograd.grad(
         functional.cross_entropy(expected(torch.tensor(x)), torch.tensor(y)), [*expected.parameters()]
     )
-    assert torch.tensor(found[-1]).norm() == pytest.approx(nn.utils.get_total_norm(gradients), 1e-4)
+    assert torch.tensor(found[-1]).norm().item() == pytest.approx(nn.utils.get_total_norm(gradients).item(), 1e-4)
 
 
 def test_adam_moves_a_parameter_that_is_not_contiguous(tmp_path, monkeypatch):
