@@ -7,7 +7,7 @@ first weights, made-up samples, batches and optimizer. They average on a ring, a
 The benchmark fails unless their last test losses agree within 2 %, and their accuracies within two points.
 
 Each program has a new process for each model. Its first run gives the peak memory of the process, and the CPU time with
-all imports. The programs then take turns with new seeds, and the best of these runs counts, so that no side's imports
+all imports. The programs then take turns with new seeds, and the mean of these runs counts, so that no side's imports
 do. Gossamer's time is that of `gs.run`, with its checks and its folder. Times are CPU seconds on one thread, or wall
 seconds on a GPU. There, the others keep PyTorch's defaults, which allow TF32 and kernels that are not repeatable.
 
@@ -103,17 +103,17 @@ def beside_pytorch(works: dict[str, Work], turns: int, device: str, file: Path) 
     columns: list[list[float]] = [[] for _ in titles]
     for name, work in works.items():
         found = take_turns(name, work, turns, device, file)
-        best = {program: min(run["seconds"] for run in runs[1:]) for program, runs in found.items()}
+        mean = {program: statistics.mean(run["seconds"] for run in runs[1:]) for program, runs in found.items()}
         first, has_vmap = {program: runs[0] for program, runs in found.items()}, "vmap" in found
         ratios = (
-            best["loop"] / best["gossamer"],
-            best["vmap"] / best["gossamer"] if has_vmap else None,
+            mean["loop"] / mean["gossamer"],
+            mean["vmap"] / mean["gossamer"] if has_vmap else None,
             first["loop"]["process_s"] / first["gossamer"]["process_s"] if device == "cpu" else None,
             first["gossamer"]["peak_mib"] / first["vmap"]["peak_mib"] if has_vmap else None,
         )
         for column, ratio in zip(columns, ratios, strict=True):
             column += [ratio] if ratio else []
-        ours = f"{first['gossamer']['scores'][1]:.0%} | {best['gossamer']:.2f} | {first['gossamer']['peak_mib']:.0f}"
+        ours = f"{first['gossamer']['scores'][1]:.0%} | {mean['gossamer']:.2f} | {first['gossamer']['peak_mib']:.0f}"
         print(f"| {name} | {work.nodes} | {ours} |", " | ".join(map(_cell, ratios)), "|", flush=True)
     means = [statistics.geometric_mean(column) if column else None for column in columns]
     print("| geometric mean | | | | |", " | ".join(map(_cell, means)), "|")

@@ -17,6 +17,7 @@ from gossamer.models.modules.describing import PROBED_SAMPLES, Form, probed
 from gossamer.models.modules.from_layers import Layers
 from gossamer.models.modules.groups import Batch, Group, Single, pack, trial
 from gossamer.models.modules.operations import BATCHED_CHANNELS_LAST, CHANNELS_LAST, Replacements
+from gossamer.models.modules.optimizer import state_floats
 from gossamer.models.modules.placing import Slot, slots_of
 from gossamer.models.modules.probing import copy_of, tensors_of
 from gossamer.models.modules.samples import as_seen
@@ -42,6 +43,7 @@ class Architecture:
     def __init__(self, module: nn.Module, slots: list[Slot], form: Form, job: Job, device: torch.device) -> None:
         self.slots, self.form, self._device = slots, form, device
         self._batch = job.experiment.train.batch
+        self._state_floats = state_floats(Settings.from_words(job.config))
         hooks = job.experiment.model.rule_hooks or ()
         self._rows = as_seen(job, job.test_x[:PROBED_SAMPLES].repeat(1 + (len(job.test_x) == 1), axis=0))
         self.probe = probed(module, form, self._rows, is_lenient="predict" in hooks)
@@ -116,7 +118,7 @@ class Architecture:
         if is_cpu and samples * self.sizes.activations > _SMALL_TENSOR_NUMBERS * self.sizes.tensors:
             return 1
         held = samples if is_cpu or is_training else min(samples, self._batch)  # An evaluation can take several calls.
-        most = self._budget // (len(self._first) + held * self.sizes.activations)
+        most = self._budget // (len(self._first) + is_training * self._state_floats + held * self.sizes.activations)
         if most < fewest or self.batch is None:
             return 1
         return -(-nodes // -(-nodes // most))  # The calls get equal shares.

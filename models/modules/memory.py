@@ -22,10 +22,10 @@ from gossamer.models.modules.devices import choose_device
 from gossamer.models.modules.sizes import sizes_of
 
 _FIRST_USE_BYTES: Final = 25e6  # PyTorch loads its kernels when they are first called.
-_BATCHING_BYTES: Final = 35e6  # `vmap` loads more, and evaluation fills the budget of a call.
+_BATCHING_BYTES: Final = 15e6  # `vmap` loads more, and evaluation fills the budget of a call.
 _SUBMODULE_BYTES: Final = 4000  # The Python objects of one submodule in a node's instance.
 _WEIGHT_COPIES: Final = 7  # A group's vectors, tensors, gradients and optimizer, and the instances that probe a module.
-_ACTIVATION_COPIES: Final = 2.5  # What the backward pass keeps, and its gradients.
+_ACTIVATION_COPIES: Final = 1.7  # What the backward pass keeps, and its gradients.
 _HOST_COPIES: Final = 3  # The vectors on their way to an accelerator and back.
 
 

@@ -50,8 +50,9 @@ class Descent:
         self._places = [slice(at, at + count) for at in range(first, state_floats(settings), count)]
         self._weights = [group.tensors[at] for at in group.trained]
         self._moments = [list(map(torch.empty_like, self._weights)) for _ in self._places]
-        for place, moment in zip(self._places, self._moments, strict=True):
-            unpack(self._slots, self._stacked(place), moment)
+        self._vectors = list(map(self._stacked, self._places))
+        for vectors, moment in zip(self._vectors, self._moments, strict=True):
+            unpack(self._slots, vectors, moment)
         self._powers = self._stacked(slice(first)) if self._is_adam else np.zeros((len(rates), 0), np.float32)
         self._alike, end = [], 0
         for (rate, *_), same in groupby(zip(rates, steps, self._powers.tolist(), strict=True)):
@@ -113,7 +114,7 @@ class Descent:
         """Write the moments and powers back."""
         for state, powers in zip(self._states, self._powers, strict=False):  # Plain SGD has no states.
             state[: len(powers)] = powers
-        for place, moment in zip(self._places, self._moments, strict=True):
-            pack(self._slots, moment, vectors := self._stacked(place))
+        for place, moment, vectors in zip(self._places, self._moments, self._vectors, strict=True):
+            pack(self._slots, moment, vectors)
             for state, vector in zip(self._states, vectors, strict=True):
                 state[place] = vector
