@@ -4,7 +4,7 @@ Run: python benchmarks/torch_engine.py [MODEL ...] [--turns 3] [--device cuda] [
 
 rivals/modules.py defines the models and sizes, and docs/results/speed.md has the results. All programs get the same
 first weights, made-up samples, batches and optimizer. They average on a ring, and test every node after every round.
-The benchmark fails unless their last test losses agree within 2 %, and their accuracies within two points.
+The benchmark fails unless their last test losses agree within 0.2 %, and their accuracies within one point.
 
 Each program has a new process for each model. Its first run gives the peak memory of the process, and the CPU time with
 all imports. The programs then take turns with new seeds, and the mean of these runs counts, so that no side's imports
@@ -39,7 +39,7 @@ from gossamer.spec import local
 Result = dict[str, Any]
 SAMPLES: Final = 160  # of each node
 FLOWER_WORKS: Final = ("gru", "conv2d")
-TOLERANCE: Final = 0.02
+TOLERANCES: Final = (0.002, 0.01)  # of the loss, relative to it, and of the accuracy
 
 
 def write_work(work: Work, seed: int, topology: str, file: Path) -> None:
@@ -49,8 +49,9 @@ def write_work(work: Work, seed: int, topology: str, file: Path) -> None:
     if work.vocabulary:  # A fifth of the words belong to the class.
         x = rng.integers(work.vocabulary, size=(len(y), *work.shape))
         x = np.where(rng.random(x.shape) < 0.2, x % 8 * CLASSES + y[:, None], x)
-    else:
-        x = (rng.normal(size=(len(y), *work.shape)) + rng.normal(0, 0.5, (CLASSES, *work.shape))[y]).astype(np.float32)
+    else:  # Each class has a pattern and a mean.
+        means = rng.normal(np.linspace(-1, 1, CLASSES), 0.5, (*work.shape, CLASSES))
+        x = rng.normal(np.moveaxis(means, -1, 0)[y]).astype(np.float32, order="C")
     counts, drawn = np.full(work.nodes, SAMPLES), work.steps * work.batch
     rows = np.stack([local.batch_positions(seed, number, nodes, counts, drawn).T for number in range(work.rounds)])
     linked = np.isin((nodes[:, None] - nodes) % work.nodes, (0, 1, work.nodes - 1)) | (topology == "full")
@@ -71,7 +72,7 @@ def check(name: str, results: dict[str, Result]) -> None:
     """End the benchmark if a program's scores are not Gossamer's."""
     loss, accuracy = results["gossamer"]["scores"]
     for program, result in results.items():
-        if not np.allclose(np.divide(result["scores"], (loss, 1)), (1, accuracy), rtol=0, atol=TOLERANCE):
+        if not (abs(np.divide(result["scores"], (loss, 1)) - (1, accuracy)) <= TOLERANCES).all():
             raise SystemExit(f"{name}: {program} has the loss and accuracy {result['scores']}, not {[loss, accuracy]}")
 
 

@@ -125,7 +125,7 @@ class Architecture:
 
     def samples_at_once(self, nodes: int) -> int:
         """Return how many samples of so many nodes to evaluate in one call."""
-        return max(self._batch, self._budget // (nodes * self.sizes.activations))
+        return max(self._batch, 2 * self._budget // (nodes * self.sizes.activations))  # It frees most of them early.
 
     @property
     def _budget(self) -> int:
