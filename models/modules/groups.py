@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from typing import Any, override
 
 import numpy as np
@@ -103,7 +103,11 @@ class Single(Group):
 
     @override
     def forward(self, x: Tensor, extras: Sequence[Tensor] = ()) -> tuple[Tensor, Sequence[Tensor]]:
-        with Replacing(self.replacements) if self.replacements else nullcontext():
+        with ExitStack() as stack:
+            if self.replacements:
+                stack.enter_context(Replacing(self.replacements))
+            if x.is_cuda and torch.is_grad_enabled() and not self.module.training:
+                stack.enter_context(torch.backends.cudnn.flags(enabled=False))  # Its RNNs then refuse gradients.
             result = self.predict(self.lend(), x[0]) if self.predict else self.module(x[0], *(one[0] for one in extras))
         return torch.as_tensor(logits_of(result), device=self.device)[None], self.leaves
 
