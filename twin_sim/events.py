@@ -32,7 +32,7 @@ from gossamer.spec.image import shard_bytes
 from gossamer.spec.wire import Header
 from gossamer.timing.timeline import Timeline
 from gossamer.timing.workload import Workload
-from gossamer.twin_sim.draft_nodes import nodes_for
+from gossamer.twin_sim.engines import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes
 from gossamer.twin_sim.watching import NodeStates
 

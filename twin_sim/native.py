@@ -15,7 +15,7 @@ from gossamer.job import Job
 from gossamer.place import Row
 from gossamer.spec.constants import KEY_BYTES
 from gossamer.twin_sim.checkpoints import packed_checkpoints, stored_slots
-from gossamer.twin_sim.draft_nodes import nodes_for
+from gossamer.twin_sim.engines import nodes_for
 from gossamer.twin_sim.native_rounds import NativeCoordinator
 from gossamer.twin_sim.state import StateFile
 from gossamer.twin_sim.watching import NodeStates

@@ -20,7 +20,7 @@ from gossamer.results.comparison import Parting
 from gossamer.spec.constants import KEY_BYTES, MessageType
 from gossamer.spec.messages import Metrics, Peers
 from gossamer.spec.wire import Header
-from gossamer.twin_sim.draft_nodes import nodes_for
+from gossamer.twin_sim.engines import nodes_for
 from gossamer.twin_sim.native_nodes import NativeNodes
 
 

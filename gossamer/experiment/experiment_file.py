@@ -49,6 +49,7 @@ _CONTENTS = {
     "policy.name": ("policy.hash",),
     "schedule.policy": ("schedule.hash",),
     "faults.attack": ("faults.attack_hash",),
+    "model.module": ("model.hash",),
 }
 _OTHER_FILES = {"fleet": "fleet try", "study": "study"}  # a section that only they have -> their command
 

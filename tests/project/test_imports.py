@@ -114,6 +114,7 @@ PACKAGES = {
     "hil.usb": "serial",
     "models": "numpy",
     "models.frameworks": "h5py numpy pydantic tf_keras tflite torch",
+    "models.modules": "numpy torch",
     "models.tensorflow": "tensorflow",
     "models.files.boxes": "PIL numpy",
     "models.files.edge_impulse": "cbor2 numpy",

@@ -10,7 +10,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -23,9 +23,6 @@ from gossamer.rules.errors import RulesFaultError
 from gossamer.rules.nested import as_array, container_type, is_tensor
 from gossamer.rules.reading.messages import FIELD_FIRST, HOW_TO_READ
 from gossamer.rules.table import ARRAYS, BY_SAMPLE, ENTRIES, FACTS, SETTABLE, WRITABLE
-
-if TYPE_CHECKING:
-    from gossamer.rules.drafts.lent_module import LentModule
 
 _TYPES: Final[dict[str, Callable[[Any], Any]]] = {"f32": np.float32, "bool": bool}  # Any other is an `int`.
 _RESTRICTED: Final = frozenset().union(*(entry.may for entry in ENTRIES.values()))
@@ -51,7 +48,7 @@ class Access:
         self.has_ranked = False  # in this round
         self.arrays: dict[str, NDArray[Any]] = {}  # those that the draft has asked for in this call
         self.decoded: dict[int, Any] = {}  # whole messages that the engine has read ahead for this call
-        self.module: LentModule | None = None  # if the class uses the model as a module
+        self.module: Any = None  # a `LentModule`, if the class uses the model as a module
         self._role, self._uses = role, uses
 
     @property

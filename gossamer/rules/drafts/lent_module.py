@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -10,14 +10,12 @@ from gossamer.rules.author import F32, Rules
 from gossamer.rules.drafts.interface import Access, InterfaceError, access_of
 from gossamer.rules.drafts.usage import HOOKS
 
-if TYPE_CHECKING:
-    from gossamer.models.modules.learner import Learner
-
 
 class LentModule:
     """One node's module. During a call of its rules, a change of `model` reaches `w`, and the other way round."""
 
-    def __init__(self, learner: Learner, node: int) -> None:
+    def __init__(self, learner: Any, node: int) -> None:
+        """`learner` is the job's `gossamer.models.modules.learner.Learner`."""
         self._learner, self._node = learner, node
         self._shown: F32 | None = None  # the weights [1, P] that the module was given in this call
         self._shard: tuple[int, Any] = -1, None
