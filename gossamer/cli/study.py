@@ -42,7 +42,7 @@ from gossamer.trials import (
     write_score,
 )
 from gossamer.trials.columns import WHERE_DEFINED
-from gossamer.trials.report import level_with_best, origin_notes
+from gossamer.trials.report import final_score, level_with_best, origin_notes, ranking_note, score_beside
 from gossamer.util.quantities import significant
 
 __all__ = ["StudyRequest", "run_studies"]
@@ -117,9 +117,11 @@ class _StudyPrinter(Printer):
 
     def sum_up(self, ending: StudyEnding) -> None:
         metric, target = ending.study.metric, ending.study.target
+        ranked = ending.study.ranking_metric
         is_private = has_privacy(ending.found)
         for where, cases in grouped(ending.found).items():
-            rows = [[in_line(where) or "case", metric.heading, "gap to the best", "p", "MB sent per node"]]
+            rows = [[in_line(where) or "case", ranked.heading, "gap to the best", "p", "MB sent per node"]]
+            rows[0] += score_beside(ending.study)
             if target is None:
                 rows[0] += ["modelled s", "modelled J per node"]
             else:
@@ -128,11 +130,12 @@ class _StudyPrinter(Printer):
                 rows[0].append(GUARANTEE_HEADING)
             compared = _compared(cases)
             for place in ranking(cases):
-                behind = write_score(place.behind, metric) if place.p == place.p else "-"
-                value = write_score(place.value, metric)
+                behind = write_score(place.behind, ranked) if place.p == place.p else "-"
+                value = write_score(place.value, ranked)
                 found = compared[place.name]
                 sent = _node_bytes(found) / 1e6
                 rows.append([in_line(place.name), value, behind, write_p(place.p), f"{sent:.3f}"])
+                rows[-1] += score_beside(ending.study, found)
                 spent = list(modelled_costs(found, target).values())[-2:]
                 rows[-1] += [significant(cost.mean) for cost in spent]
                 met = sum(not math.isnan(own.figures(target).get("rounds_to_target", 0)) for _, own in found)
@@ -146,6 +149,8 @@ class _StudyPrinter(Printer):
             print_table(rows, left=range(len(rows[0])), least=[0, 15, 16, 8])
             for line in setting_lines(cases):
                 print(in_line(line))
+        if note := ranking_note(ending.study):
+            print(f"\n{note}")
         if ending.references:
             print("\nthe baselines in parentheses train for as many steps as the best case, tuned on validation data")
         if target is not None:
@@ -162,13 +167,14 @@ class _StudyPrinter(Printer):
 def _describe(where: str, cases: dict[str, Found], ending: StudyEnding) -> dict[str, Any]:
     """Return the ranking of a situation's cases, the best first, for programs."""
     study = ending.study
-    metric = study.metric.name
+    metric = study.ranking_metric.name
     compared = _compared(cases)
     ranked = [
         {
             "case": place.name,
             metric: place.value.mean,
             f"{metric}_half": place.value.half,  # of its 95 % interval
+            **({study.metric.name: final_score(compared[place.name]).mean} if study.rank_by.figure else {}),
             **({"setting": dict(setting)} if (setting := cases[place.name][0][0].setting) else {}),
             **(guarantee._asdict() if (guarantee := weakest_guarantee(cases[place.name])) else {}),
             "p": place.p,

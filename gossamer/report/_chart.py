@@ -133,18 +133,20 @@ class Axis:
 def score_chart(
     metric: Metric,
     series: Sequence[Series],
-    samples: str = "the test samples",
+    samples: str | None = "the test samples",
     references: Mapping[str, float] | None = None,
 ) -> str:
     """Return the figure of a task's scores by round; nothing if none was measured."""
-    note = f"On {samples}. {scale_note(metric)}"
+    note = f"On {samples}. {scale_note(metric)}" if samples else scale_note(metric)
     show = score_writer(metric)
     return measured_chart(metric.title, note, series, show, share=metric.is_fraction, log=True, references=references)
 
 
 def scale_note(metric: Metric) -> str:
     """Say how to read the axis of scores."""
-    return "The axis is stretched near 100 %." if metric.is_fraction else "Lower is better."
+    if metric.is_fraction:
+        return "The axis is stretched near 100 %."
+    return "Higher is better." if metric.higher_is_better else "Lower is better."
 
 
 def measured_chart(title: str, note: str, series: Sequence[Series], show: Callable[[float], str], **how: Any) -> str:

@@ -175,7 +175,8 @@ def _draw_lines(plot: Axes, curves: Sequence[Curve], unit: float, metric: Metric
     styles = islice(zip(cycle(_COLOURS), cycle(_DASHES), cycle(_MARKERS), strict=False), drawn, None)
     for number, (curve, (colour, dashes, marker)) in enumerate(zip(curves, styles, strict=False)):
         x, top = curve.x / unit, 1 if metric.is_fraction else math.inf
-        score, low, high = (metric.factor * one.clip(0, top) for one in (curve.score, curve.low, curve.high))
+        bottom = -math.inf if (curve.score < 0).any() else 0
+        score, low, high = (metric.factor * one.clip(bottom, top) for one in (curve.score, curve.low, curve.high))
         step = max(1, len(x) // _MARKS)
         first = number * step // len(curves)  # The markers of lines that coincide stay apart.
         plot.fill_between(x, low, high, color=colour, alpha=0.15, linewidth=0)

@@ -155,13 +155,14 @@ class History:
         counts = ~np.isnan(self._standing[-1])
         if not counts.any():
             return np.empty(0)
-        # One error above this keeps the mean from the target, and a greater one would spoil the sum.
-        ceiling = 2 * counts.sum() * abs(target) + 1
-        scores = np.minimum(self._standing[:, counts], ceiling)
+        merits = self.metric.merit(self._standing[:, counts])
+        best = merits[np.isfinite(merits)].max(initial=self.metric.merit(target))
+        allowed = best - self.metric.merit(target)
+        # One gap above this keeps the mean from the target, and a greater one would spoil the sum.
+        gaps = (best - merits).clip(0, 2 * counts.sum() * allowed + 1)
         times_s, which = np.unique(self._ended_s[:, counts].ravel(), return_inverse=True)
-        sums = scores[0].sum() + np.bincount(which, np.diff(scores, axis=0).ravel()).cumsum()
-        merit = self.metric.merit
-        return np.asarray(times_s[merit(sums / counts.sum()) >= merit(target) - _ROUNDING * scores.max()])
+        sums = gaps[0].sum() + np.bincount(which, np.diff(gaps, axis=0).ravel()).cumsum()
+        return np.asarray(times_s[sums / counts.sum() <= allowed + _ROUNDING * (gaps.max() + abs(best))])
 
     @cached_property
     def _ended_s(self) -> F64:
@@ -190,8 +191,8 @@ class History:
         if not self.is_free:
             return standing
         # Were untested nodes left out, the fastest node could reach a target alone.
-        errors = self.scores[np.isfinite(self.scores)]
-        worst = 0.0 if self.metric.is_fraction else errors.max() if len(errors) else math.inf
+        merits = self.metric.merit(self.scores[np.isfinite(self.scores)])
+        worst = 0.0 if self.metric.is_fraction else self.metric.merit(merits.min() if len(merits) else -math.inf)
         return np.where(np.isnan(standing) & ~np.isnan(standing[-1]), worst, standing)
 
 

@@ -112,6 +112,12 @@ EXPERIMENT_COLUMNS: Final = (
         "The guarantee of differential privacy: the largest epsilon that any node has spent, and the delta at which "
         "it holds. Of several seeds, the weakest guarantee is shown.",
     ),
+    Column(
+        ("train_loss", "val_loss", "test_loss"),
+        (),
+        "The loss on a node's training batches, its validation samples or the common test samples in the last round, "
+        "averaged over the honest nodes. The table has it if it ranks the study.",
+    ),
     Column(("setting",), (), "The options that validation chose from the case's own grid."),
     Column((), ("settings",), "The options in which a trial differs from the others."),
     Column(

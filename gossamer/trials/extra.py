@@ -23,7 +23,7 @@ def extra_heading(name: str) -> str:
 def built_in_headings(found: Seeds) -> list[str]:
     """Return the headings of the extra columns whose meaning is known, unlike that of the user's own."""
     known = {"consensus_distance", "mean_model_loss", "macro_f1", "local_loss"}
-    for metric in {outcome.metric.name.removeprefix("local_") for _, outcome in found}:
+    for metric in {trial.experiment.network.objective.metric.name for trial, _ in found}:
         known |= {metric, f"mean_model_{metric}", f"local_{metric}"}
     return [extra_heading(name) for name in extra_names(found) if name in known]
 

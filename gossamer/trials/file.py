@@ -32,7 +32,8 @@ from gossamer.timing import STANDARD
 from gossamer.timing.tuned import CYCLE_TABLES
 from gossamer.trials.combinations import NAME_COLUMN, Options, combinations, options_line
 from gossamer.trials.copies import class_keys, copy_files, draft_inputs, in_mirror, with_copied_code
-from gossamer.trials.tables import FLEET_FIGURES, StudyFile, read_study_file
+from gossamer.trials.rank_by import ColumnMetric, RankBy, resolve_rank_by
+from gossamer.trials.tables import StudyFile, read_study_file
 from gossamer.trials.text import in_line
 from gossamer.util.code_copy import CodeCopy
 
@@ -54,7 +55,7 @@ class Trial:
     source: Path
     overrides: tuple[str, ...]
     place: str = "sim"
-    is_local: bool = False  # scored on each node's own test samples
+    rank_by: RankBy = field(default_factory=RankBy)
     setting: Options = field(default_factory=dict)  # of its case's own grid
     tuned_case: str = ""  # the case of which it is a candidate, as long as no setting has been chosen
     objects: Mapping[str, str] = field(default_factory=dict)  # The labels of its values from Python, by option.
@@ -71,8 +72,15 @@ class Trial:
         return in_line(", ".join(filter(None, (self.case, self.where, f"seed {self.seed}"))))
 
     @property
+    def is_local(self) -> bool:
+        """Whether it is scored on each node's own test samples."""
+        return self.rank_by.is_local
+
+    @property
     def metric(self) -> Metric:
-        """Return the metric of its task, named after the test samples that score it."""
+        """Return what scores its nodes: the study's column, or the task's metric, named after the test samples."""
+        if self.rank_by.column is not None:
+            return self.rank_by.column
         own = self.experiment.network.objective.metric
         return replace(own, name=f"local_{own.name}", label=f"local {own.label}") if self.is_local else own
 
@@ -173,6 +181,16 @@ class Study:
     recipes: Recipes | None = field(default=None, compare=False, repr=False)  # from which its trials are opened
     begun_ns: int = field(default_factory=time.time_ns, compare=False)
 
+    @property
+    def rank_by(self) -> RankBy:
+        """How all its trials are ranked."""
+        return self.trials[0].rank_by if self.trials else RankBy()
+
+    @property
+    def ranking_metric(self) -> Metric:
+        """The column that orders the cases: their score, or a figure of whole trials."""
+        return self.rank_by.figure or self.metric
+
 
 def load_study(path: Path, mirror: Path | None = None) -> Study:
     """Read a study file. Its trials carry copies of their code, and those of their other files go into a `mirror`.
@@ -183,30 +201,24 @@ def load_study(path: Path, mirror: Path | None = None) -> Study:
     the files cannot be copied.
     """
     file, lines = read_study_file(path)
-    if file.study.rank_by in FLEET_FIGURES:
-        where = f"{path}:{line_of(lines, ('study', 'rank_by'))}"
-        fix = 'choose "common_test" or "local_test"'
-        raise ExperimentError([Problem(where, "study.rank_by", "applies only to fleets", fix)])
     load = partial(load_experiment, inherit=False)
     loaded = load_trials(path, file, "experiment.seed", load)
     trials = [replace(drawn, experiment=experiment) for drawn, experiment in loaded]
     sources = {trial.source for trial in trials if replaces_radio(trial.experiment)}
     trials = [_without_radio_kind(trial, load) if trial.source in sources else trial for trial in trials]
-    lacking = [trial for trial in trials if "local_test" not in (trial.experiment.metrics.built_in or ())]
-    if lacking and file.study.rank_by == "local_test":
-        where, what = f"{path}:{line_of(lines, ('study', 'rank_by'))}", f"{lacking[0].label} has no such metric"
-        mend = 'add "metrics.built_in" = ["local_test"] to study.set'
-        raise ExperimentError([Problem(where, "study.rank_by", what, mend)])
-    if not lacking and file.study.rank_by != "common_test":
-        trials = [replace(trial, is_local=True) for trial in trials]
+    head = file.study
+    _check_one_task(trials, path)
+    where = f"{path}:{line_of(lines, ('study', 'rank_by'))}"
+    rank_by = resolve_rank_by(head, {trial.label: trial.experiment for trial in trials}, where)
+    trials = [replace(trial, rank_by=rank_by) for trial in trials]
     validation = tuple(
         replace(trial, experiment=load(trial.source, (*trial.overrides, _VALIDATED)), place="sim")
         for trial in trials
         if trial.tuned_case
     )
-    head = file.study
-    study = Study(head.name, head.target, tuple(trials), trials[0].metric, head.references, validation)
-    _check_metric(study, path, lines)
+    has_baselines = head.references and rank_by.other is None  # They have only the task's score.
+    study = Study(head.name, head.target, tuple(trials), trials[0].metric, has_baselines, validation)
+    _check_target(study, f"{path}:{line_of(lines, ('study', 'target'))}")
     copied = _with_copies(study, mirror)
     if mirror is not None:
         _check_unchanged(study, load)
@@ -260,16 +272,22 @@ def load_trials[T](
     return trials
 
 
-def _check_metric(study: Study, path: Path, lines: dict[tuple[str | int, ...], int]) -> None:
-    """Raise ExperimentError unless the trials' scores can be ranked, and held against the target."""
-    metric = study.metric
-    for trial in study.trials:
+def _check_one_task(trials: Sequence[Trial], path: Path) -> None:
+    """Raise ExperimentError unless all trials have the same kind of score."""
+    metric = trials[0].metric
+    for trial in trials:
         if trial.metric != metric:
-            what = f"{trial.label} is scored by {trial.metric.label}, and {study.trials[0].label} by {metric.label}"
+            what = f"{trial.label} is scored by {trial.metric.label}, and {trials[0].label} by {metric.label}"
             raise ExperimentError([Problem(str(path), "train.task", what, "make a study for each task")])
-    if metric.is_fraction and (study.target or 0) > 1:
-        where = f"{path}:{line_of(lines, ('study', 'target'))}"
-        raise ExperimentError([Problem(where, "study.target", f"is {study.target:g}", "allowed <= 1")])
+
+
+def _check_target(study: Study, where: str) -> None:
+    """Raise ExperimentError for a target that the score cannot have."""
+    target, metric = study.target or 0, study.metric
+    if metric.is_fraction and target > 1:
+        raise ExperimentError([Problem(where, "study.target", f"is {target:g}", "allowed <= 1")])
+    if target < 0 and (metric.is_fraction or not isinstance(metric, ColumnMetric)):
+        raise ExperimentError([Problem(where, "study.target", f"is {target:g}", "allowed >= 0")])
 
 
 def _once(problems: list[Problem]) -> list[Problem]:

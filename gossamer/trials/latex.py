@@ -17,11 +17,14 @@ from gossamer.trials.references import References, reference_intervals
 from gossamer.trials.report import (
     ONE_SEED,
     Found,
+    final_score,
     grouped,
     has_several_seeds,
     ranking,
+    ranking_note,
     setting_lines,
     warnings_of,
+    with_common_seeds,
     write_p,
     write_score,
 )
@@ -61,6 +64,7 @@ def latex_table(study: Study, found: Found, references: References = ()) -> str:
     ]
     if not has_several_seeds(found):
         notes = [f"{study.name}: {ONE_SEED}"]
+    notes += filter(None, [ranking_note(study)])
     notes += (f"Warning: {text}" for text in warnings_of(found, references))
     has_columns = any(trial.situation_name for trial in study.trials)
     columns, body = (_side_by_side if has_columns else _stacked)(study, found, references)
@@ -78,8 +82,10 @@ def latex_table(study: Study, found: Found, references: References = ()) -> str:
 
 def _stacked(study: Study, found: Found, references: References) -> tuple[int, list[str]]:
     """Return the number of columns, and lines that rank the cases in one block per situation."""
-    metric = study.metric
+    metric = study.ranking_metric
     headings = ["Case", _heading(metric), "$p$", "MB/node"]
+    if study.rank_by.figure:
+        headings.append(_heading(study.metric))
     if is_private := has_privacy(found):
         headings.append(_GUARANTEE)
     lines = [_row(*headings)]
@@ -90,6 +96,8 @@ def _stacked(study: Study, found: Found, references: References) -> tuple[int, l
             p = write_p(place.p)
             p = _MISSING if p == "-" else _text(p.replace(" ", ""))
             cells = [_text(place.name), _score(place.value, metric, place.level), p, significant(megabytes)]
+            if study.rank_by.figure:
+                cells.append(_score(final_score(with_common_seeds(cases)[place.name]), study.metric))
             if is_private:
                 cells.append(_guarantee(cases[place.name]))
             lines.append(_row(*cells))
@@ -109,7 +117,7 @@ def _side_by_side(study: Study, found: Found, references: References) -> tuple[i
     names = list(dict.fromkeys(trial.situation_name for trial in study.trials))
     case_names = dict.fromkeys(trial.case for trial in study.trials)
     wheres = {(trial.grid_line, trial.situation_name): trial.where for trial in study.trials}
-    groups, metric, is_private = grouped(found), study.metric, has_privacy(found)
+    groups, metric, is_private = grouped(found), study.ranking_metric, has_privacy(found)
     lines = [_row(_heading(metric), *map(_text, names))]
     for block in dict.fromkeys(trial.grid_line for trial in study.trials):
         situations = [wheres.get((block, name), "") for name in names]

@@ -18,7 +18,7 @@ _TABLE: Final = r"case,.*\bseed,.*\bbytes_node,.*\bdigest\b"
 _BEGINNINGS: Final = {  # By the pattern of a file's name.
     "table.csv": _TABLE,
     "validation.csv": _TABLE,
-    "curves.csv": r"case,.*\bseed,round,.*_worst,train_loss,bytes_node\b",
+    "curves.csv": r"case,.*\bseed,round,.*_worst,(train_loss,)?bytes_node\b",
     "moments.csv": r"case,.*\bseed,modelled_seconds,rounds,.*_worst,bytes_node,joules\b",
     "references.csv": r"case,.*\bseed,pooled,alone\b",
     "summary.md": r"# \S+\n\n(\d+ runs, seeds -?\d|Means over the seeds with 95 %|Ranked by .* With one seed)",

@@ -34,6 +34,7 @@ from gossamer.results.moments import courses
 from gossamer.spec.metric import ACCURACY
 from gossamer.trials.description import Description
 from gossamer.trials.extra import side_by_side
+from gossamer.trials.rank_by import ColumnMetric
 from gossamer.trials.report import Found, TrialKey, trial_key
 from gossamer.trials.results import extra_names
 from gossamer.util.statistics import Rank, interval
@@ -94,7 +95,8 @@ class CaseCharts:
     def draw(self, cases: Mapping[str, Found], drawn: Sequence[str], references: Mapping[str, float]) -> str:
         """Return the legend, and the charts of the score against rounds, bytes, time and energy."""
         metric = self._metric
-        top = math.inf if metric.is_fraction else _BLOWN_UP * min(_greatest_mean(cases[name]) for name in drawn)
+        is_error = not metric.is_fraction and not isinstance(metric, ColumnMetric)
+        top = _BLOWN_UP * min(_greatest_mean(cases[name]) for name in drawn) if is_error else math.inf
         by_axis: list[list[Series]] = [[] for _ in range(_AXES)]
         for number, name in enumerate(drawn):
             for lines, line in zip(by_axis, self._lines_of(cases[name], top), strict=False):
@@ -114,7 +116,8 @@ class CaseCharts:
         source = basis(outcome.cost for name in drawn for _, outcome in cases[name])
         costs = cost_charts(metric, by_seconds, by_joules, references, source)
         some = f"The best {len(drawn)} of {len(cases):,} cases are drawn. " if len(drawn) < len(cases) else ""
-        charts = grid([score_chart(metric, by_round, references=references), sent, *costs])
+        samples = None if isinstance(metric, ColumnMetric) else "the test samples"
+        charts = grid([score_chart(metric, by_round, samples, references), sent, *costs])
         return self._counted(legend(drawn, some + _LEGEND) + charts)
 
     def draw_extra(self, cases: Mapping[str, Found], drawn: Sequence[str]) -> str:
@@ -152,7 +155,7 @@ def _lines(own: Found, points: int, top: float) -> list[Series]:
 def _line(name: str, points: int, top: float, scores: Sequence[NDArray[np.float64]]) -> Series:
     """Sum up a case: over seeds the interval of the mean, over nodes of all seeds the spread. Errors end at `top`."""
     means = np.array([node_means(of_seed) for of_seed in scores])
-    measured = np.flatnonzero((means < top).all(axis=0))
+    measured = np.flatnonzero((np.isfinite(means) & (means < top)).all(axis=0))
     kept = thinned(measured, points)
     mean, half = interval(means[:, kept])
     half = np.nan_to_num(half)

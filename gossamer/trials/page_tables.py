@@ -22,6 +22,8 @@ from gossamer.trials.report import (
     modelled_costs,
     network_note,
     origin_notes,
+    ranking_note,
+    score_beside,
     with_common_seeds,
     worst_heading,
     write_cost,
@@ -42,7 +44,8 @@ def references_table(values: Mapping[str, Interval], metric: Metric, *, with_not
 def ranking_headings(study: Study, is_private: bool) -> tuple[list[str], list[str], list[str]]:
     """Return the headings of the three ranking tables."""
     metric = study.metric
-    good = ["case", metric.heading, "gap to the best", "p", worst_heading(metric), "SD over nodes", "fairness"]
+    good = ["case", study.ranking_metric.heading, "gap to the best", "p", *score_beside(study)]
+    good += [worst_heading(metric), "SD over nodes", "fairness"]
     if is_private:
         good.insert(2, GUARANTEE_HEADING)
     sent = ["case", "MB sent per node"]
@@ -70,27 +73,28 @@ def ranking_tables(
         mark = escape(place.name)
         if place.name in drawn:
             mark = f'<span class="c{drawn.index(place.name) % COLORS}">&#9632;</span> {mark}'
-        cells = _cells(place, compared[place.name], study.target, is_private)
+        cells = _cells(place, compared[place.name], study, is_private)
         rows.append([html_row(mark, own, place.level) for own in cells])
-    notes = _notes(cases, len(seeds)) if drawn else ("", "", "")
+    notes = _notes(study, cases, len(seeds)) if drawn else ("", "", "")
     if any(len(own) > len(seeds) for own in cases.values()):
         common = f"Only the seeds that all cases have completed count: {', '.join(map(str, seeds))}."
         notes = (f"{notes[0]} {common}", *notes[1:])
     return "".join(map(html_table, notes, ranking_headings(study, is_private), zip(*rows, strict=True), strict=True))
 
 
-def _cells(place: Rank, own: Found, target: float | None, is_private: bool) -> tuple[list[str], list[str], list[str]]:
+def _cells(place: Rank, own: Found, study: Study, is_private: bool) -> tuple[list[str], list[str], list[str]]:
     """Return a case's cells in each of the three tables."""
-    metric = own[0][1].metric
+    metric, target = study.metric, study.target
     figures = [outcome.figures(target) for _, outcome in own]
 
     def over(name: str) -> Interval:
         return one_interval([row[name] for row in figures if not math.isnan(row[name])])
 
     good = [
-        write_score(place.value, metric),
-        "-" if math.isnan(place.p) else write_score(place.behind, metric),
+        write_score(place.value, study.ranking_metric),
+        "-" if math.isnan(place.p) else write_score(place.behind, study.ranking_metric),
         escape(write_p(place.p)),
+        *score_beside(study, own),
         write_score(over(f"{metric.name}_worst"), metric),
         write_score(over(f"{metric.name}_std"), metric),
         write_interval(over("fairness"), 1, 4),
@@ -105,13 +109,13 @@ def _cells(place: Rank, own: Found, target: float | None, is_private: bool) -> t
     return good, sent, [write_cost(value) for value in modelled_costs(own, target).values()]
 
 
-def _notes(cases: Mapping[str, Found], seeds: int) -> tuple[str, str, str]:
+def _notes(study: Study, cases: Mapping[str, Found], seeds: int) -> tuple[str, str, str]:
     bold = "Cases in bold are the best one and those not significantly worse at the 5 % level."
     found = [pair for own in cases.values() for pair in own]
     source = basis(outcome.cost for _, outcome in found)
     spent = ["Time and energy.", source, network_note(found), checkpoint_note(found), *origin_notes(found)]
     return (
-        f"Ranking. {bold if seeds > 1 else ONE_SEED}",
+        f"{escape(ranking_note(study)) or 'Ranking.'} {bold if seeds > 1 else ONE_SEED}",
         "Cost, in the same order.",
         escape(" ".join(filter(None, spent))),
     )

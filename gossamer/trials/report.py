@@ -14,7 +14,7 @@ from gossamer.report import IDEALIZED
 from gossamer.results.learning import pooled_warnings
 from gossamer.spec.metric import Metric
 from gossamer.trials.combinations import options_line
-from gossamer.trials.file import Trial
+from gossamer.trials.file import Study, Trial
 from gossamer.trials.fixed import fixed_notes
 from gossamer.trials.references import References, reference_means
 from gossamer.trials.results import Outcome
@@ -66,6 +66,11 @@ def warnings_of(found: Found, references: References = (), known: KnownWarnings 
             kind = re.sub(r"nodes?|[^a-z]", "", text)  # without counts and lists of nodes
             if speakers.setdefault((trial.case, trial.where, kind), trial.seed) == trial.seed:
                 lines.append(f"{trial.label}: {text}")
+    for where, cases in grouped(found).items():
+        for name, seeds in with_common_seeds(cases).items():
+            if (lacking := _seeds_without_value(seeds)) and (column := seeds[0][0].rank_by.other):
+                what = f"is ranked last, because it has no {column.name} with seed {', '.join(map(str, lacking))}"
+                lines.append(f"{in_line(', '.join(filter(None, (name, where))))}: {what}")
     for where, cases in grouped(found).items() if references else ():
         best = ranking(cases)[0]
         trial, _ = cases[best.name][0]
@@ -82,15 +87,44 @@ def setting_lines(cases: Mapping[str, Found]) -> list[str]:
 
 
 def ranking(cases: dict[str, list[tuple[Trial, Outcome]]]) -> list[Rank]:
-    """Rank the cases of a situation by final score, over the seeds that all of them have."""
-    common = _common_seeds(cases)
-    metric = next(iter(cases.values()))[0][1].metric
-    scores: dict[str, Sequence[float]] = {
-        name: [outcome.figures(None)[metric.name] for trial, outcome in own if trial.seed in common]
-        for name, own in cases.items()
-    }
+    """Rank the cases of a situation by the study's column, over the seeds that all of them have."""
+    trial, outcome = next(iter(cases.values()))[0]
+    compared = with_common_seeds(cases)
+    if trial.rank_by.figure is not None:  # The score decides among cases that tie, or that lack the figure.
+        merits = {name: outcome.metric.merit(final_score(own).mean) for name, own in compared.items()}
+        compared = dict(sorted(compared.items(), key=lambda case: (math.isnan(merits[case[0]]), -merits[case[0]])))
+    values: dict[str, Sequence[float]] = {}
+    for name, own in compared.items():
+        values[name] = [outcome.ranking_value(trial) for trial, outcome in own]
+        if _seeds_without_value(own):  # The mean of the other seeds would flatter the case.
+            values[name] = [math.nan] * len(own)
     with np.errstate(invalid="ignore"):  # errors may be infinite
-        return rank(scores, most_is_best=metric.higher_is_better)
+        return rank(values, most_is_best=(trial.rank_by.figure or outcome.metric).higher_is_better)
+
+
+def final_score(own: Found) -> Interval:
+    """Return a case's final score over its seeds."""
+    return one_interval([outcome.mean_score[-1] for _, outcome in own])
+
+
+def _seeds_without_value(own: Found) -> list[int]:
+    """List the seeds of a case that have no value in the ranking column, unless that is the task's score."""
+    return [trial.seed for trial, outcome in own if trial.rank_by.other and math.isnan(outcome.ranking_value(trial))]
+
+
+def ranking_note(study: Study) -> str:
+    """Say which column ranks the cases and in which direction; nothing if it is the task's score."""
+    column = study.rank_by.other
+    if column is None:
+        return ""
+    return f"Ranked by {column.name}, of which {'higher' if column.higher_is_better else 'lower'} is better."
+
+
+def score_beside(study: Study, own: Found | None = None) -> list[str]:
+    """Return the heading, or a case's cell, that shows the score in a table which is ranked by another figure."""
+    if study.rank_by.figure is None:
+        return []
+    return [study.metric.heading if own is None else write_score(final_score(own), study.metric)]
 
 
 def with_common_seeds(cases: Mapping[str, Found]) -> dict[str, list[tuple[Trial, Outcome]]]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -34,6 +35,7 @@ from gossamer.timing.cost import cost_of
 from gossamer.trials.combinations import options_line
 from gossamer.trials.costs import Usage
 from gossamer.trials.file import Trial
+from gossamer.trials.rank_by import ROW_COUNTERS, ROW_LEVELS, ColumnMetric
 from gossamer.trials.text import in_csv
 from gossamer.util.files import sha256_of, whole_file
 from gossamer.util.formats import check_format
@@ -42,6 +44,7 @@ from gossamer.util.rows import has_column, table_of
 
 _ALL_FILES_COUNT: Final = 15  # From this revision on, a digest covers scalings and the files of a callback.
 _ARRAYS = ("correct", "tested", "train_loss", "bytes_sent", "frames_lost", "weights_crc")
+_LEVELS: Final = tuple(name for name in ROW_LEVELS if name not in _ARRAYS)
 _OPTIONAL: Final = ("traffic", "scores", "diverged", "last_scores")
 _COUNTS: Final = (6, 8, len(COUNTED))  # how many columns of `COUNTED` a file can have
 _TYPES = (np.int32, np.int32, np.float32, np.int64, np.int32, np.uint32)  # of an outcome's arrays
@@ -64,6 +67,9 @@ class Outcome:
     metric: Metric = field(default=ACCURACY, kw_only=True)
     diverged: NDArray[np.int64] | None = field(default=None, kw_only=True)  # rounds of each node, [N]
     local: Values | None = field(default=None, kw_only=True)  # scores that count in place of the common test's
+    # The rows' other columns, which older files lack: `_LEVELS` as [R, N], and the sums of `ROW_COUNTERS`.
+    levels: Mapping[str, NDArray[np.float32]] = field(default_factory=dict, kw_only=True)
+    totals: Mapping[str, int] = field(default_factory=dict, kw_only=True)
     noted: tuple[str, ...] = field(default=(), kw_only=True)  # the warnings about the trial's data and boards
     usage: Usage | None = field(default=None, kw_only=True)  # what its cost is computed from
     cost: Cost | None = field(default=None, kw_only=True)  # by the options of the trial that it is scored for
@@ -90,17 +96,50 @@ class Outcome:
         scores = np.array([row_scores(own) for own in rows], np.float32) if has_column(rows[0], "test_score") else None
         diverged = table_of(rows, "diverged", np.int64).sum(axis=0)
         extra = _extra(rows, liars)
-        return cls(*arrays, traffic=np.asarray(traffic), extra=extra, scores=scores, metric=metric, diverged=diverged)
+        found = cls(*arrays, traffic=np.asarray(traffic), extra=extra, scores=scores, metric=metric, diverged=diverged)
+        levels = {name: table_of(rows, name, np.float32) for name in _LEVELS}
+        totals = {name: int(table_of(rows, name, np.int64).sum()) for name in ROW_COUNTERS}
+        return replace(found, levels=levels, totals=totals)
 
     def scored_for(self, trial: Trial) -> Outcome:
-        """Add the trial's cost, and use the local scores if it asks for them; the common ones become a column."""
-        priced = self.priced(trial.experiment)
-        if not trial.is_local:
+        """Add the trial's cost, and use the scores that its study asks for; the common ones then become a column.
+
+        Raises: ExperimentError if the trial has not recorded them.
+        """
+        priced = replace(self.priced(trial.experiment), levels={})  # A study keeps all its outcomes in memory.
+        metric = trial.metric
+        if metric == self.metric:
             return priced
-        extra, overflowed = dict(self.extra), np.isinf(self.score)
-        local = np.where(overflowed, np.inf, extra.pop(trial.metric.name, np.nan))  # extra columns have no infinity
-        extra = {self.metric.name: np.where(overflowed, np.nan, self.score), **extra}
-        return replace(priced, metric=trial.metric, extra=extra, local=local)
+        overflowed = np.isinf(self.score)  # Extra columns have no infinity.
+        own = np.where(overflowed, metric.merit(-np.inf), self._column(trial))
+        extra = {self.metric.name: np.where(overflowed, np.nan, self.score), **self.extra}
+        extra.pop(metric.name, None)
+        return replace(priced, metric=metric, extra=extra, local=own)
+
+    def _column(self, trial: Trial) -> Values:
+        """Return the honest nodes' values in the column that scores a trial, [R, N]. Raises ExperimentError."""
+        name = trial.metric.name
+        if trial.is_local:
+            return self.extra.get(name, np.full(self.tested.shape, np.nan))
+        recorded = {"train_loss": self.train_loss, **self.levels, **self.extra}
+        if name not in recorded:
+            raise trial.rank_by.missing(name, trial.label, self.metric, self.extra)
+        values = np.asarray(recorded[name], np.float64)
+        # Only an absent node counts with an earlier value. One that has diverged would be flattered by it.
+        has_ceased = np.isnan(values[-1]) & (self.tested[-1] > 0)
+        return np.where(trial.experiment.honest_mask & ~has_ceased, values, np.nan)
+
+    def lacks_ranking_column(self, trial: Trial) -> bool:
+        """Tell whether the study ranks by a column of the rows that this outcome's release did not keep."""
+        figure = trial.rank_by.figure
+        is_total = figure is not None and figure.name in ROW_COUNTERS and figure.name != "frames_lost"
+        return (trial.metric.name in _LEVELS or is_total) and not self.totals
+
+    def ranking_value(self, trial: Trial) -> float:
+        """Return the number by which a trial's study ranks it; NaN if it has none."""
+        privacy = self.guarantee._asdict() if self.guarantee else {}
+        figures = {**self.totals, **privacy, **self.figures(trial.rank_by.target if trial.rank_by.figure else None)}
+        return figures.get((trial.rank_by.figure or self.metric).name, math.nan)
 
     def priced(self, experiment: Experiment) -> Self:
         """Add the modelled cost under an experiment's options, if the outcome has what that takes."""
@@ -165,6 +204,8 @@ class Outcome:
         values = scores_of({"test_correct": self.correct, "test_count": self.tested, **own})
         if is_local and self.local is not None:
             values = self.local.copy()
+            if isinstance(self.metric, ColumnMetric):  # The PC has measured only the task's score.
+                return values
         last = [] if self.last_scores is None else self.last_scores[int(is_local)].tolist()
         return with_last_scores(values, {node: score for node, score in enumerate(last) if not math.isnan(score)})
 
@@ -197,7 +238,8 @@ class Outcome:
         name, final = self.metric.name, self.score[-1][~np.isnan(self.score[-1])]
         worst, best = self.metric.worst_and_best(final)
         is_finite = len(final) > 0 and bool(np.isfinite(final).all())
-        fairness = final.sum() ** 2 / (len(final) * (final**2).sum()) if is_finite and final.any() else math.nan
+        has_fairness = is_finite and final.any() and final.min() >= 0
+        fairness = final.sum() ** 2 / (len(final) * (final**2).sum()) if has_fairness else math.nan
         found: dict[str, float | int] = {
             name: float(final.mean()) if len(final) else math.nan,
             f"{name}_worst": float(worst),
@@ -281,7 +323,7 @@ class Cache:
     def load(self, trial: Trial) -> Outcome | None:
         """Return what was found before; None if nothing was, or it cannot be it, or it was corrected since.
 
-        Raises: RunError for a newer format.
+        Raises: RunError for a newer format, and ExperimentError if it lacks the column that ranks its study.
         """
         paths = chain((self._folder / f"{digest}.npz" for digest in trial.digests), self._earlier_paths(trial))
         path = next(filter(Path.exists, paths), self._path(trial))
@@ -297,6 +339,9 @@ class Cache:
                 later["constant"] = float(arrays["constant"].item()) if "constant" in arrays else None
                 later["guarantee"] = Guarantee(*map(float, arrays["guarantee"])) if "guarantee" in arrays else None
                 later["usage"] = Usage.read(arrays, arrays["tested"].shape)
+                if "totals" in arrays:
+                    later["totals"] = json.loads(str(arrays["totals"]))
+                    later["levels"] = {name: arrays[name] for name in _LEVELS if name == trial.metric.name}
                 metric = trial.experiment.network.objective.metric
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
                 if "at_s" in arrays:
@@ -313,6 +358,8 @@ class Cache:
         is_in_digest = drains(experiment) or not redefined or redefined <= full_names(experiment.identity())
         if outcome.usage and not is_in_digest:
             faults.append("seconds and joules were modelled for older firmware")
+        if outcome.lacks_ranking_column(trial):
+            faults.append("the column of rank_by was not kept")
         self.faults |= dict.fromkeys(faults)
         return None if faults or outcome.lacks_last_scores(experiment) else outcome.scored_for(trial)
 
@@ -324,6 +371,8 @@ class Cache:
                 arrays = {name: getattr(outcome, name) for name in _ARRAYS}
                 arrays |= {EXTRA + name: values for name, values in outcome.extra.items()}
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
+                if outcome.levels:
+                    arrays |= {**outcome.levels, "totals": np.array(json.dumps(outcome.totals))}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
                 arrays |= {"opened": np.array(outcome.opened)} if outcome.opened else {}
                 arrays |= {} if outcome.constant is None else {"constant": np.array(outcome.constant)}
@@ -360,6 +409,7 @@ def table_rows(found: Sequence[tuple[Trial, Outcome]], target: float | None) -> 
     return [
         {"case": trial.case, **trial.situation, "seed": trial.seed, **outcome.figures(target)}
         | ((outcome.guarantee or Guarantee(math.nan, math.nan))._asdict() if is_private else {})
+        | ({figure.name: outcome.ranking_value(trial)} if (figure := trial.rank_by.figure) else {})
         | {name: float(outcome.extra_means(name)[-1]) for name in names}
         | ({"setting": options_line(trial.setting)} if is_tuned else {})
         | {"digest": trial.digest}
@@ -385,7 +435,7 @@ def curve_rows(found: Sequence[tuple[Trial, Outcome]]) -> list[Mapping[str, Any]
         columns = {
             outcome.metric.name: outcome.mean_score,
             f"{outcome.metric.name}_worst": worst,
-            "train_loss": loss,
+            "train_loss": outcome.mean_score if outcome.metric.name == "train_loss" else loss,
             "bytes_node": outcome.node_bytes,
             **outcome.cost_curves(),
             **{name: outcome.extra_means(name) for name in names},

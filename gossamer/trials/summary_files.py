@@ -26,6 +26,8 @@ from gossamer.trials.report import (
     network_note,
     origin_notes,
     ranking,
+    ranking_note,
+    score_beside,
     setting_lines,
     warnings_of,
     with_common_seeds,
@@ -54,9 +56,12 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         "",
         f"{len(found)} runs, seeds {seeds}. {note if has_several_seeds(found) else ONE_SEED}",
     ]
+    if ranked_by := ranking_note(study):
+        lines += ["", ranked_by]
     for text in warnings_of(found, references):
         lines += ["", f"**Warning:** {in_markdown(text)}"]
-    names = ["case", study.metric.heading, "p", worst_heading(study.metric), "kB per node and round"]
+    names = ["case", study.ranking_metric.heading, "p", *score_beside(study), worst_heading(study.metric)]
+    names.append("kB per node and round")
     if is_private := has_privacy(found):
         names.insert(2, GUARANTEE_HEADING)
     if study.target is not None:
@@ -75,7 +80,7 @@ def summary(study: Study, found: Found, references: References = ()) -> str:
         lines += ["", f"## {in_markdown(where)}" if where else "## All", ""]
         lines += [f"| {' | '.join(own_names)} |", f"|{'---|' * len(own_names)}"]
         for rank in ranking(cases):
-            cells = [*_cells(rank, cases[rank.name], study.target)]
+            cells = [*_cells(rank, cases[rank.name], study)]
             if is_private:
                 cells.insert(2, guarantee_cell(weakest_guarantee(cases[rank.name])))
             cells += [extra_cell(name, cases[rank.name]) for name in extra]
@@ -113,7 +118,8 @@ def _same_bits(first: Found, own: Found) -> str:
     return f"{sum(bits.get(trial.seed) == outcome.weights_crc.tobytes() for trial, outcome in own)} of {len(own)}"
 
 
-def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], target: float | None) -> Iterator[str]:
+def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], study: Study) -> Iterator[str]:
+    target = study.target
     figures = [outcome.figures(target) for _, outcome in own]
     rounds, metric = own[0][0].experiment.experiment.rounds, own[0][1].metric
 
@@ -122,8 +128,9 @@ def _cells(rank: Rank, own: Sequence[tuple[Trial, Outcome]], target: float | Non
 
     name = in_markdown(rank.name)
     yield f"**{name}**" if rank.level else name
-    yield write_score(rank.value, metric)
+    yield write_score(rank.value, study.ranking_metric)
     yield write_p(rank.p)
+    yield from score_beside(study, own)
     yield write_score(over(f"{metric.name}_worst"), metric, 1)
     yield f"{over('bytes_node').mean / rounds / 1000:.2f}"
     if target is not None:
@@ -143,7 +150,7 @@ def figure(study: Study, found: Found, references: References = ()) -> str:
     panels = []
     for number, (where, cases) in enumerate(groups.items()):
         x, y = number % _COLUMNS * width, number // _COLUMNS * height
-        panel = _panel(where or study.name, ranking(cases), study.metric, levels[where])
+        panel = _panel(where or study.name, ranking(cases), study.ranking_metric, levels[where])
         panels.append(f'<g transform="translate({x},{y})">{"".join(panel)}</g>')
     across, down = min(_COLUMNS, len(groups)) * width, -(-len(groups) // _COLUMNS) * height
     head = f'<svg xmlns="http://www.w3.org/2000/svg" width="{across}" height="{down}" viewBox="0 0 {across} {down}">'
@@ -152,19 +159,22 @@ def figure(study: Study, found: Found, references: References = ()) -> str:
 
 def _panel(title: str, cases: list[Rank], metric: Metric, references: Mapping[str, float]) -> Iterator[str]:
     """Draw merits, so that better is further to the right whatever the metric."""
+    is_signed = any(case.value.mean < 0 for case in cases)
     cases = [replace(case, value=Interval(metric.merit(case.value.mean), case.value.half)) for case in cases]
     title += "" if metric == ACCURACY else f": {metric.label}"
     spans = [_span(case.value) for case in cases]
     least = _least_shown([case.value.mean for case in cases], metric)
-    shown = [span for case, span in zip(cases, spans, strict=True) if not case.value.mean < least] or [(-1.0, 0.0)]
+    shown = [span for case, span in zip(cases, spans, strict=True) if least <= case.value.mean < math.inf]
+    shown = shown or [(0.0, 1.0) if metric.higher_is_better else (-1.0, 0.0)]
     levels = {name: float(metric.merit(score)) for name, score in references.items()}
     shown += [(level, level) for level in levels.values() if level >= least]
-    first, last = (0.0, 1.0) if metric.is_fraction else (-math.inf, 0.0)
+    bounds = (-math.inf if is_signed else 0.0, 1.0 if metric.is_fraction else math.inf)
+    first, last = sorted(map(metric.merit, bounds))
     marks = ticks(max(first, min(low for low, _ in shown)), min(last, max(high for _, high in shown)))
     bottom = _HEAD + (len(cases) + len(levels)) * _ROW
 
     def show(merit: float) -> str:
-        return score_writer(metric)(abs(merit))
+        return score_writer(metric)(metric.merit(merit) + 0.0)  # The sum has no negative zero.
 
     def place(value: float) -> float:
         inside = min(max(value, marks[0]), marks[-1])
@@ -182,6 +192,9 @@ def _panel(title: str, cases: list[Rank], metric: Metric, references: Mapping[st
         y = _HEAD + row * _ROW + _ROW // 2
         shade = "" if case.level else ' class="f"'
         yield f'<g{shade}><text class="n" x="{_LABELS - 8}" y="{y + 4}">{escape(in_line(case.name))}</text>'
+        if math.isnan(case.value.mean):
+            yield "</g>"
+            continue
         if case.value.mean < marks[0]:
             yield beyond_the_axis(case.value.mean, y)
             continue
@@ -202,7 +215,7 @@ def _least_shown(means: Sequence[float], metric: Metric) -> float:
     known = sorted(mean for mean in means if math.isfinite(mean))
     if not known:
         return 0.0
-    least_gap = 0.01 * (1 if metric.is_fraction else -known[-1])
+    least_gap = 0.01 * (1 if metric.is_fraction else abs(known[-1]))
     return known[-1] - _FAR * max(known[-1] - known[len(known) // 2], least_gap)
 
 

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from pydantic import BeforeValidator, Field, ValidationError
+from pydantic import BeforeValidator, Field, FiniteFloat, ValidationError
 
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import NonNegative, Section, as_toml, explain, explain_unknown, frozen_tables, line_of, locate
+from gossamer.experiment import Section, as_toml, explain, explain_unknown, frozen_tables, line_of, locate
 from gossamer.util.settings import read_toml
 
 Name = Annotated[str, Field(min_length=1, max_length=64)]
@@ -41,17 +41,21 @@ class Head(Section):
     """The experiment file or fleet file that all runs start from, relative to the study file."""
     seeds: Annotated[tuple[int, ...], BeforeValidator(_seeds, json_schema_input_type=_Seeds)] = (1, 2, 3, 4, 5)
     """A number n for the seeds 1 to n, or a list of seeds."""
-    target: NonNegative | None = None
+    target: FiniteFloat | None = None
     """Count the rounds and bytes until the nodes' mean score reaches this value."""
     set: dict[str, Any] = {}
     """Experiment options to override in all runs, such as `{ "train.lr" = 0.1 }`."""
-    rank_by: Literal["common_test", "local_test", "accuracy", "found", "false_alarms_per_hour", "rmse"] | None = None
-    """The test samples that score the nodes. The default is `local_test` if every run has that metric. For a fleet,
-    it is the figure that ranks the cases. The default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
+    rank_by: Name | None = None
+    """The column that ranks the cases, such as `macro_f1`, `test_loss`, `joules_to_target` or one of your callback.
+    The default is the task's score on the nodes' own test samples (`local_test`) if every run has that metric, and
+    otherwise on the common ones (`common_test`). For a fleet, it is `accuracy`, `found`, `false_alarms_per_hour` or
+    `rmse`, and the default is `accuracy`, or `found` with `fleet.learn_normal_s`."""
+    higher_is_better: bool | None = None
+    """Which way is better in the column `rank_by`. A column of your callback or rules needs it."""
     references: bool = True
     """Add two baselines: centralized training on all nodes' samples, and nodes that share nothing. This
-    takes up to two further runs per grid point and seed, and eight short ones that choose their settings. A study of a
-    fleet has no baselines."""
+    takes up to two further runs per grid point and seed, and eight short ones that choose their settings. A study
+    has no baselines if it is of a fleet, or is ranked by anything but the task's score."""
 
 
 class Case(Section):

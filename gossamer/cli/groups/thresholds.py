@@ -27,7 +27,11 @@ def _check_share(value: float | None) -> float | None:
 
 MinAccuracy = Annotated[float | None, _share("Exit with code 4 if the final mean accuracy is below this value.")]
 TargetScore = Annotated[
-    float | None, _limit("Exit with code 4 if the final mean of the task's metric is worse than this value.")
+    float | None,
+    _limit(
+        "Exit with code 4 if the final mean of the task's metric, or of the nodes' column that ranks a study, is worse"
+        " than this value."
+    ),
 ]
 MaxBytes = Annotated[int | None, _limit("Exit with code 4 if the nodes sent more bytes than this in total.")]
 MaxSeconds = Annotated[

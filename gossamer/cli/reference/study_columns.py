@@ -19,10 +19,11 @@ def study_columns_page() -> Iterator[str]:
     )
     yield "## Studies of experiments"
     yield (
-        "METRIC stands for the task's metric: `accuracy`, `f1` or `rmse`. If the cases are ranked by each node's own "
-        "test samples, the worst, the best and the spread are those of `local_METRIC`. Honest nodes are all but the "
-        "Byzantine nodes of `faults.liars`. The last five rows come from `metrics.built_in`. Any further columns come "
-        "from your callback or your rules, and hold the mean over the honest nodes in the last round."
+        "METRIC stands for the task's metric: `accuracy`, `f1` or `rmse`. If the cases are ranked by another column "
+        "of the nodes, such as `local_METRIC`, the worst, the best and the spread are those of that column. "
+        "Honest nodes are all but the Byzantine nodes of `faults.liars`. The last five rows come from "
+        "`metrics.built_in`. Any further columns come from your callback or your rules, and hold the mean over the "
+        "honest nodes in the last round."
     )
     yield _table(EXPERIMENT_COLUMNS)
     yield "## Studies of fleets"

@@ -121,6 +121,8 @@ def _misplaced(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
         yield ("study", "target"), "remove it; --min-accuracy checks the final scores"
     if file.study.rank_by not in (None, *FLEET_FIGURES):
         yield ("study", "rank_by"), f"choose one of {', '.join(FLEET_FIGURES)}"
+    if file.study.higher_is_better is not None:
+        yield ("study", "higher_is_better"), "remove it; the direction of a fleet's figures is known"
     for number, case in enumerate(file.case):
         if case.grid:
             yield ("case", number, "grid"), "make a case of each setting"

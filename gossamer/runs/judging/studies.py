@@ -20,7 +20,9 @@ from gossamer.util.text import counted
 def check_study(study: Study, thresholds: Thresholds, cases: Collection[str]) -> None:
     """Refuse thresholds and names of cases that do not suit a study. Raises GossamerError."""
     thresholds.check_among(FIGURE_THRESHOLDS, "a study")
-    thresholds.check_metric(study.trials[0].experiment.network.objective.metric)
+    if (column := study.rank_by.column) and thresholds.min_accuracy is not None:
+        raise GossamerError(f"the study is scored by {column.name}", "--min-accuracy", "use --target")
+    thresholds.check_metric(column or study.trials[0].experiment.network.objective.metric)
     check_cases(study.name, [trial.tuned_case or trial.case for trial in study.trials], thresholds, cases)
 
 
