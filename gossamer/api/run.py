@@ -111,11 +111,16 @@ def run(
 
 @python_spelling
 def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experiment:
-    """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError."""
+    """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError.
+
+    A draft is accepted, and `Experiment.obstacles` lists what to port.
+    """
     experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
-        return prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
+        found = prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
+        _ = found.obstacles  # It is cached while the files of the classes still exist.
+        return found
 
 
 def load(folder: str | Path) -> Run:

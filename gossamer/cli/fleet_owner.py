@@ -21,9 +21,10 @@ from gossamer.fleet.broker.questions import Answerer, Question
 from gossamer.fleet.broker.rollout import Plan, Rollout
 from gossamer.fleet.broker.status import requests_of
 from gossamer.fleet.broker.watch import watching
-from gossamer.fleet.config.fleet import Fleet, load_fleet
+from gossamer.fleet.config.fleet import Fleet
 from gossamer.fleet.firmware.build import build_folder, places_of, planned_release, restore_release
-from gossamer.fleet.folder.default_folder import default_folder
+from gossamer.fleet.folder.built_rules import load_to_build
+from gossamer.fleet.folder.default_folder import default_folder, folder_for_library
 from gossamer.fleet.folder.fingerprints import doubt_about_key
 from gossamer.fleet.folder.folder import FleetFolder
 from gossamer.fleet.folder.releases.review import history
@@ -182,8 +183,8 @@ def build_partitions(
     new_key: bool,
 ) -> None:
     """Write the partitions of a fleet's boards, and how to flash them; what is not given stays as the folder has it."""
-    fleet = load_fleet(file, overrides)
     out = out or default_folder(file)
+    fleet = load_to_build(file, overrides, out)
     for line in build_folder(fleet, out, boards, flash_mb, replace=replace, rescale=rescale, new_key=new_key):
         say(line)
 
@@ -201,9 +202,8 @@ def build_library(
     """Write a fleet as an Arduino library, and say how to upload it."""
     from gossamer.fleet.firmware.arduino.library import write_fleet_library
 
-    for line in write_fleet_library(
-        load_fleet(file, overrides), out, replace=replace, rescale=rescale, new_key=new_key
-    ):
+    fleet = load_to_build(file, overrides, folder_for_library(file))
+    for line in write_fleet_library(fleet, out, replace=replace, rescale=rescale, new_key=new_key):
         say(line)
 
 

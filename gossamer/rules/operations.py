@@ -29,7 +29,7 @@ An operation's name says what its operands and `detail` are:
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from gossamer.rules import tree
@@ -54,6 +54,9 @@ REDUCTIONS: Final = ("sum", "mean", "var", "median", "quantile", *EXTREMES)
 BUILT: Final = ("list", "join", "comprehension")
 NOT_EMPTY: Final = "not empty"  # numpy cannot stack an empty list
 WRAPS: Final = "wraps"  # as `tree.Wrapping`
+# Marks among a piece's `numpy_types`.
+LIKE: Final = "like"  # A `full` has the type of the array whose lengths it takes.
+WIDENED: Final = "widened"  # numpy computes a sum with 64 bits.
 
 _OF_OPERAND: Final = ("index", "flat", "reshape", "transpose", "same")
 _IN_MEMORY: Final = (
@@ -170,6 +173,11 @@ def form_of(value: Expr) -> Form:
     if isinstance(value, Operation):
         return value.form
     return Form(value.type[:-2], (False,)) if value.type.endswith("[]") else Form(value.type)
+
+
+def in_numpy(value: Expr, kind: Any) -> Expr:
+    """Return an expression with a further one of its `numpy_types`."""
+    return replace(value, numpy_types=(*value.numpy_types, kind))
 
 
 def is_array(value: Expr) -> bool:

@@ -140,6 +140,10 @@ _SENDS: Final = frozenset({"pack", "pack_part", "send"})
 _KEEPS: Final = _ANYWHERE | {"a field"}  # may write the class's own fields
 _ACTS: Final = _DRAWS | _KEEPS | {"w"}
 _MOVES: Final = _ACTS | {"set w", "validate", "validated_success"}
+OF_TORCH: Final = {  # What that engine shows a draft, with what a node can use instead.
+    "model": "use the weights `w`, and `compute` or `validate` to apply them",
+    "shard": "a node shows its rules only the `outputs` and `targets` of a batch, in see_gradient",
+}
 _RANKS: Final = frozenset({"importance", "order", "rank", "pack_units"})
 ENTRIES: Final[dict[str, Entry]] = {
     "begin_round": Entry("none", (), _MOVES | {"set rate", "set local_steps", "set samples"}),

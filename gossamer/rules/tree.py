@@ -20,10 +20,13 @@ class Piece:
     """Anything in the tree. `at` is where the author wrote it; it takes no part in comparisons."""
 
     at: ast.AST = field(kw_only=True)
+    # The types that numpy gives its value in turn, which nodes do not tell apart: dtypes, Python's `int`, or the marks
+    # in `operations.py`. They take no part in comparisons either.
+    numpy_types: tuple[Any, ...] = field(default=(), kw_only=True)
 
     # Written once, not for each class: making a class of these would take longer than checking most files.
     def _meant(self) -> list[tuple[str, Any]]:
-        return [(name, value) for name, value in vars(self).items() if name != "at"]
+        return [(name, value) for name, value in vars(self).items() if name not in ("at", "numpy_types")]
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({', '.join(f'{name}={value!r}' for name, value in self._meant())})"

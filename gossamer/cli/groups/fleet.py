@@ -370,12 +370,12 @@ def flash_fleet(
     settings are remembered. If the command is interrupted, repeat it.
     """
     from gossamer.cli.fleet_flash import flash
-    from gossamer.fleet.config.fleet import load_fleet
+    from gossamer.fleet.folder.built_rules import load_to_build
     from gossamer.fleet.folder.default_folder import default_folder
     from gossamer.fleet.hardware.command import FlashRequest
 
-    loaded = load_fleet(fleet, set_ or [])
     out = out or default_folder(fleet)
+    loaded = load_to_build(fleet, set_ or [], out)
     request = FlashRequest(loaded, out, port or [], replaces, wifi, broker, name, replace, dry_run, board)
     flash(request, agrees=yes, as_json=json_)
 

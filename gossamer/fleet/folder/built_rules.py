@@ -2,12 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 
+from gossamer.errors import ExperimentError, GossamerError
 from gossamer.experiment import TAGS, as_recorded
-from gossamer.experiment.own_rules import OwnRules, have_same_class
-from gossamer.fleet.config.fleet import Fleet
+from gossamer.experiment.own_rules import OwnRules, have_same_class, unedited
+from gossamer.fleet.config.fleet import Fleet, load_fleet
 from gossamer.fleet.folder.folder import FleetFolder
+
+
+def load_to_build(file: Path, overrides: Sequence[str], out: Path) -> Fleet:
+    """Read a fleet file that is to be built in `out`. Raises ExperimentError.
+
+    A class that the folder was built with stays translated, even if this release would make it a draft.
+    """
+    try:
+        return load_fleet(file, overrides)
+    except ExperimentError:
+        with suppress(GossamerError, OSError):
+            built = FleetFolder.read(out).fleet.rules
+            sections = {name: one for name in TAGS if isinstance(one := getattr(built, name), OwnRules)}
+            classes = {name: found for name, one in sections.items() if (found := unedited(one, name))}
+            labels = [f'{name}.hash="{one.hash:08x}-{one.digest:08x}"' for name, one in classes.items()]
+            return load_fleet(file, [*overrides, *labels])
+        raise
 
 
 def with_built_rules(fleet: Fleet, built: FleetFolder) -> Fleet:

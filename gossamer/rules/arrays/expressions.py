@@ -80,7 +80,7 @@ def _with_parts(value: Expr, parts: list[Expr]) -> Expr:
         old = getattr(value, field.name)
         if isinstance(old, Expr):
             changes[field.name] = parts.pop(0)
-        elif isinstance(old, tuple):
+        elif isinstance(old, tuple) and field.name != "numpy_types":
             changes[field.name] = tuple(parts.pop(0) for _ in old)
     return replace(value, **changes)
 

@@ -3,28 +3,35 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from types import FunctionType
 from typing import Any, Final
 
 from gossamer.rules.author import Rules
+from gossamer.rules.checking.narrow import narrow_arithmetic
 from gossamer.rules.drafts.usage import HOOKS, hooks_of
 from gossamer.rules.errors import RulesProblem
 from gossamer.rules.reading.classes import ReadClass
-from gossamer.rules.reading.texts import TEXT, problem_at
+from gossamer.rules.reading.texts import TEXT, ClassText, problem_at
 from gossamer.rules.table import ENTRIES, VERBS
 
+_WITHOUT_HOOKS: Final = {
+    "loss": "nodes can change their loss through `targets` and `logit_gradient` in see_gradient",
+    "predict": "nodes predict with `w`, or with the array that `scored` names",
+}
 _CALLED_BY_PYTHON: Final = ("__init__", "__post_init__", "__setattr__", "__getattribute__")
 
 
 def left_out(read: ReadClass) -> Iterator[RulesProblem]:
-    """Yield the methods that are not a plain `def` in a subclass of Rules, and those that Python itself calls."""
+    """Yield where the translation of a class would compute something else than its Python.
+
+    A stored class that has its recorded label is translated nevertheless, as it was when it was stored.
+    """
     called = {*ENTRIES, *VERBS, *(author.function.name for author in read.authors.values())}
     written = set(_definitions(read))
     if any(hasattr(read.cls, name) for name in HOOKS):
-        for name in sorted(hooks_of(read.cls) & HOOKS.keys()):
-            fix = "nodes can change their loss through `targets` and `logit_gradient` in see_gradient"
-            yield problem_at(read.texts, name, f"`{name}` needs the model as a PyTorch module", fix)
+        yield from hook_problems(read.texts, hooks_of(read.cls))
+    yield from narrow_arithmetic(read)
     for owner in read.cls.__mro__:
         for name, member in vars(owner).items() if owner is not Rules and TEXT not in vars(owner) else ():
             member = member.__func__ if isinstance(member, staticmethod | classmethod) else member
@@ -33,6 +40,13 @@ def left_out(read: ReadClass) -> Iterator[RulesProblem]:
             elif name in called and callable(member) and _place(member, name) not in written:
                 what = f"`{name}` of {owner.__name__} is not a plain `def` in the body of a subclass of Rules"
                 yield problem_at(read.texts, name, what, "write it there")
+
+
+def hook_problems(texts: Sequence[ClassText], hooks: Collection[str]) -> Iterator[RulesProblem]:
+    """Yield the methods among `hooks` that only the engine `torch` calls."""
+    for name, fix in _WITHOUT_HOOKS.items():
+        if name in hooks:
+            yield problem_at(texts, name, f"`{name}` needs the model as a PyTorch module", fix)
 
 
 def _has_effect(method: Any, name: str) -> bool:

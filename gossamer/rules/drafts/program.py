@@ -14,7 +14,7 @@ from typing import Any, Final, Self
 import numpy as np
 
 from gossamer.rules.author import F32, Rules, State
-from gossamer.rules.checking.left_out import left_out
+from gossamer.rules.checking.left_out import hook_problems, left_out
 from gossamer.rules.declare import TYPE_NAMES, Declared, Fields
 from gossamer.rules.drafts.declarations import Declarations
 from gossamer.rules.drafts.interface import with_interface
@@ -69,7 +69,10 @@ class Draft(Program):
         reported = {key: Declared("kept", metric_type(one), metric=True) for key, one in declared.fields.items()
                     if one.metric}  # fmt: skip
         super().__init__(ReadClass(cls, source, reported, {}, texts=(declared.text,)), role, f"{path}:{name}", path)
-        self._class_name, self.obstacles = name, tuple(obstacles)
+        self._class_name = name
+        listed = {one.what for one in obstacles}  # The reader stops before it looks for hooks.
+        hooks = [one for one in hook_problems([declared.text], usage.hooks) if one.what not in listed]
+        self.obstacles = tuple(sorted([*obstacles, *hooks]) if hooks else obstacles)
         self._gaps: set[bool] = set()
         self.opened_later: set[str] = set()  # by its methods; the results of `anew` add to the same set
         self.entries = frozenset({*declared.entries, "begin_round"})  # The first round calls `__init__`.

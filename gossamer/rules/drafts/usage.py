@@ -22,13 +22,12 @@ from typing import Any, Final
 from gossamer.rules.author import Rules
 from gossamer.rules.errors import Source
 from gossamer.rules.library import is_in_library
-from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, PACKS, PLANS, SETTABLE, VERBS, YIELDING
+from gossamer.rules.table import ARRAYS, ENTRIES, FACTS, OF_TORCH, PACKS, PLANS, SETTABLE, VERBS, YIELDING
 
 MANY_PACKS: Final = 16  # What a call in a loop or a helper counts for.
 _OF_NODES: Final = frozenset({*FACTS, *ARRAYS, *VERBS})
 OF_DRAFTS: Final = YIELDING | {"floor", "first_rate", "success", "validation_loss"}  # facts that a draft may hide
 HOOKS: Final = {"loss": 3, "predict": 2}  # The methods that the engine `torch` calls, with their numbers of arguments.
-_LENT: Final = frozenset({"model", "shard"})  # What that engine shows a class.
 _LOOPS: Final = ast.For | ast.While | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _INSTALLED: Final = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
@@ -154,7 +153,7 @@ class _Search:
 
     def _lent(self) -> set[str]:
         own = {*self._stored_anywhere, *(name for one in self._family for name in vars(one))}
-        return self._usage.called_by_others & _LENT - own
+        return self._usage.called_by_others & OF_TORCH.keys() - own
 
     def _follow_member(self, name: str, with_parents: bool = False) -> None:
         members = [vars(one)[name] for one in self._family if name in vars(one)]

@@ -7,7 +7,7 @@ from typing import Any, Final, NoReturn
 
 import numpy as np
 
-from gossamer.rules.operations import Form, form_of, is_array
+from gossamer.rules.operations import Form, form_of, in_numpy, is_array
 from gossamer.rules.reading.lookup import NOTHING, text_of
 from gossamer.rules.reading.subscripts import Reader
 from gossamer.rules.tree import Expr
@@ -104,8 +104,19 @@ class Arguments:
         """Return the type of element that `dtype` names."""
         if not self.has("dtype"):
             return default
-        found = self._given["dtype"]
-        named = NOTHING if isinstance(found, Expr) else self.reader.meaning(found)
+        named = self._named_type()
         if not isinstance(named, type) or named not in _DTYPES:
-            self.refuse(self.text("dtype"), "is not a type that rules support", "write f32, int or bool")
+            fix = "write f32, int or bool"
+            if isinstance(named, type) and issubclass(named, np.integer):
+                fix = f"write int, and mask a result that should wrap with & 0x{'FF' * min(named().itemsize, 4)}"
+            self.refuse(self.text("dtype"), "is not a type that rules support", fix)
         return _DTYPES[named]
+
+    def with_dtype(self, result: Expr) -> Expr:
+        """Note in the call's result which of numpy's whole types `dtype` names."""
+        is_whole = self.has("dtype") and self.dtype(Form("f32")).element == "u32"
+        return in_numpy(result, np.dtype(self._named_type())) if is_whole else result
+
+    def _named_type(self) -> Any:
+        found = self._given["dtype"]
+        return NOTHING if isinstance(found, Expr) else self.reader.meaning(found)

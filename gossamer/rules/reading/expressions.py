@@ -6,6 +6,7 @@ import ast
 import builtins
 from collections.abc import Callable, Collection
 from dataclasses import replace
+from functools import partial
 from types import ModuleType
 from typing import Any, Final
 
@@ -13,9 +14,9 @@ import numpy as np
 
 from gossamer.rules import tree
 from gossamer.rules.declare import TYPE_NAMES, f32, u16, u32
-from gossamer.rules.operations import Comprehension, Form, form_of, is_array, is_call
+from gossamer.rules.operations import Comprehension, Form, form_of, in_numpy, is_array, is_call
 from gossamer.rules.reading import library, messages, operators, shapes
-from gossamer.rules.reading.calls import Owner, function_call, matched, message_number, method_call
+from gossamer.rules.reading.calls import Owner, function_call, matched, message_number, method_call, refused_attribute
 from gossamer.rules.reading.keys import by_key
 from gossamer.rules.reading.lookup import NOTHING, Nothing, kind_of, suggest, text_of
 from gossamer.rules.reading.loops import iteration
@@ -71,6 +72,12 @@ class ExpressionReader:
         )
 
     def _expr(self, n: ast.expr) -> Expr:
+        found = self._typed(n)
+        if found.type == "?":
+            self.typer.refused.add(n)
+        return found
+
+    def _typed(self, n: ast.expr) -> Expr:
         typer = self.typer
         match n:
             case ast.Constant(value=bool() | int() | float() as value):
@@ -81,6 +88,8 @@ class ExpressionReader:
                 return self._attribute(n, name)
             case ast.Attribute(value=base, attr="size" | "T" | "shape") if self.meaning(n) is NOTHING:
                 return self._property(n, self._expr(base))
+            case ast.Attribute(value=base) if self.is_value(base) and (owner := self._expr(base)).type == "?":
+                return owner
             case ast.Attribute():
                 return self._constant(n, self.meaning(n))
             case ast.Subscript(value=ast.Attribute(attr="shape") as shape, slice=axis) if lengths := shapes.lengths(
@@ -152,24 +161,25 @@ class ExpressionReader:
             case bool() as flag:
                 return self.typer.literal(n, "bool", flag)
             case int() as number:
-                return self.typer.integer(n, number)
+                found = self.typer.integer(n, number)
+                return in_numpy(found, value.dtype) if isinstance(value, np.integer) else found
             case float() as number:
                 return self.typer.literal(n, "f32", number)
             case Nothing():
                 fix = "assign it first, or set it to a number above the class"
-                return self.typer.wrong(n, f"`{text_of(n)}` has no value", fix)
+                return self.typer.wrong(n, f"`{text_of(n)}` has no value", fix, is_of_name=True)
         if isinstance(value, TABLE_TYPES):
             return table(self.typer, self._owner.tables, n, value)
         fix = "rules can read only numbers, tables and the fields of the class"
-        return self.typer.wrong(n, f"`{text_of(n)}` is not a number", fix)
+        return self.typer.wrong(n, f"`{text_of(n)}` is not a number", fix, is_of_name=True)
 
     def _attribute(self, n: ast.Attribute, name: str) -> Expr:
-        wrong, found = self.typer.wrong, self._owner.member(name, n)
+        wrong, found = partial(self.typer.wrong, is_of_name=True), self._owner.member(name, n)
         if found is not None:
             self.typer.translations += form_of(found).rank == 2
             return self._constant(n, found.value) if isinstance(found, tree.Literal) else found
         if self._owner.signature(name) or (name in VERBS and not self._owner.has(name)):
-            return wrong(n, f"`{name}` is a method, not a value", f"call it: {text_of(n)}()")
+            return self.typer.wrong(n, f"`{name}` is a method, not a value", f"call it: {text_of(n)}()")
         if self._owner.has(name):
             return wrong(n, f"the class's own `{name}` hides the node's", "give it another name")
         if name in FACTS:
@@ -177,6 +187,8 @@ class ExpressionReader:
         if name in ARRAYS:
             length = tree.Fact("u32", "batch_outputs" if name in BY_SAMPLE else "parameters", at=n)
             return tree.Array(f"{ARRAYS[name]}[]", "node", name, length, at=n)
+        if refused := refused_attribute(self.typer, self._owner, n, name):
+            return refused
         if name in _GRADIENTS:
             return wrong(n, f"a node has no `{name}`", "did you mean `gradient`? see_gradient can use it")
         known = [*self._owner.members(), *FACTS, *ARRAYS]
@@ -231,8 +243,10 @@ class ExpressionReader:
                     return library.call_method(self, n, owner, name)
                 if owner.type == "?" or (name == "item" and not n.args):
                     typer.translations += 1
-                    return owner
+                    return in_numpy(owner, int) if owner.type == "u32" else owner
                 return typer.wrong(base, "is not an array", "use the number as it is")
+            case ast.Name(id=name) if name in self._variables and (variable := self._expr(n.func)).type == "?":
+                return variable
         if any(called is one for one in (sorted, min, max)) and any(keyword.arg == "key" for keyword in n.keywords):
             return by_key(self, n, called)
         if not n.keywords and (found := self._of_numbers(n, called)):
@@ -264,7 +278,9 @@ class ExpressionReader:
             return None
         arguments = [self._expr(argument) for argument in n.args]
         if is_conversion:
-            return self._convert(n, TYPE_NAMES[called], arguments[0])
+            found = self._convert(n, TYPE_NAMES[called], arguments[0])
+            # `u32(x)` is the language's own conversion, whose result is signed.
+            return in_numpy(found, np.dtype(u32)) if text_of(n.func).endswith("uint32") else found
         typer.rewrites.functions[id(n)] = name or called.__name__
         if is_extreme:
             if any(map(is_array, arguments)):
@@ -283,7 +299,7 @@ class ExpressionReader:
         return tree.Call(function.result, name, given, at=n)
 
     def _unknown(self, n: ast.Call, called: Any) -> Expr:
-        wrong, text = self.typer.wrong, text_of(n.func)
+        wrong, text = partial(self.typer.wrong, is_of_name=True), text_of(n.func)
         if called is NOTHING and text in VERBS:
             return wrong(n.func, f"`{text}` is a method of the node", f"write {self._self}.{text}(...)")
         if called is NOTHING and text in (*FUNCTIONS, "u32", "f32") and text not in self._names:
@@ -293,7 +309,7 @@ class ExpressionReader:
                 n, f"`{text}` is not a value type", f"write {'u32(...) % 65536' if called is u16 else '... != 0'}"
             )
         if id(called) in _NAMES or called is u32 or called is f32:
-            return wrong(n, "has arguments that rules do not support", "pass them by position")
+            return self.typer.wrong(n, "has arguments that rules do not support", "pass them by position")
         is_function = callable(called) and not isinstance(called, type)
         if is_function and getattr(called, "__module__", "") == self._scope.get("__name__"):
             return wrong(n, f"rules cannot call the function `{text}`", "define it with a plain `def` beside the class")

@@ -16,6 +16,7 @@ from gossamer.rules.tree import Expr
 Contents = tuple[Form, ...]
 
 VECTOR: Final[Contents] = (Form("f32", (False,)),)  # what a message of the model holds
+UNKNOWN: Final[Contents] = (Form("?"),)  # what a `pack` with a mistake sends
 FIELD_FIRST: Final = "`pack` takes one number as its weight field first, as in self.pack(1.0, a, b)"
 HOW_TO_READ: Final = "write a `merge` that calls `message`, and leave out `read`, `pack_part` and `pack_units`"
 
@@ -97,6 +98,8 @@ def writable(typer: Typer, value: Expr) -> Expr:
 
 def received(typer: Typer, n: ast.expr, contents: Contents, number: Expr, position: int | None) -> Expr:
     """Type one array of `self.message(number)`, or with a `position` of None the only one."""
+    if contents == UNKNOWN:
+        return tree.Literal("?", 0, at=n)
     if position is None and len(contents) > 1:
         names = ", ".join(chr(ord("a") + k) for k in range(min(len(contents), 26)))
         return typer.wrong(n, f"holds {described(contents)}", f"unpack it: {names} = {text_of(n)}")

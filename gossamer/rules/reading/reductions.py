@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from gossamer.rules import tree
-from gossamer.rules.operations import Form, Part, form_of, is_array
+from gossamer.rules.operations import WIDENED, Form, Part, form_of, in_numpy, is_array
 from gossamer.rules.reading import operators
 from gossamer.rules.reading.arguments import Arguments
 from gossamer.rules.reading.subscripts import indexed
@@ -39,6 +39,7 @@ def reduction(call: Arguments, name: str) -> Expr:
     else:
         found = reduced(call, name, array, axis)
         found = like(typer, found, array) if name in ("min", "max") else found
+        found = in_numpy(found, WIDENED) if name == "sum" else found
     return _with_axes(call, found, array, axis)
 
 
@@ -120,7 +121,7 @@ def cumsum(call: Arguments) -> Expr:
     array = call.typer.to_number(call.array("a"))
     if form_of(array).rank != 1:
         call.refuse(array.at, "is a matrix", "write .reshape(-1) after it, or a loop over its rows")
-    return call.typer.operation(call.at, "cumsum", as_array(form_of(array)), array)
+    return in_numpy(call.typer.operation(call.at, "cumsum", as_array(form_of(array)), array), WIDENED)
 
 
 def dot(call: Arguments) -> Expr:
