@@ -16,11 +16,12 @@ from gossamer.cli import main
 from gossamer.experiment import dump, load_experiment
 from gossamer.experiment.derived import Derived
 from gossamer.results.corrections import CORRECTIONS, REVISION, Computed, corrections_since, named
+from gossamer.rules.program import load_with
 from gossamer.runs.recovering import weights_in_state
 from tests.compatibility.releases import run_released
 from tests.compatibility.test_stored import folder, needs, unpack  # noqa: F401
 from tests.messages import mentions
-from tests.rules.small_runs import rule, simulate
+from tests.rules.small_runs import SHARE, rule, simulate
 
 FREE = "experiment.pace=free policy.name=dpsgd"
 BATTERY = "energy.battery_mah=5"
@@ -93,6 +94,44 @@ def test_a_class_is_affected_if_its_vector_may_be_no_model(packed, is_affected, 
     options = f"policy.name={rule(tmp_path, f'class Mine(Rules):\n{methods}')}"
     assert ("pack cut" in faults(16, options)) == is_affected
     assert "pack cut" not in faults(17, options)
+
+
+@pytest.mark.parametrize(("kind", "is_affected"), [("np.uint32", True), ("int", False)])
+def test_a_class_is_affected_if_numpy_wraps_its_numbers(kind, is_affected, tmp_path):
+    method = f"    def own_weight(self, others):\n        return ((np.arange(4).astype({kind}) - 2) % 7).sum()\n"
+    options = f"policy.name={rule(tmp_path, f'class Mine(Rules):{SHARE}{method}')}"
+    assert ("did not wrap" in faults(17, options)) == is_affected
+    assert not faults(18, options)
+
+
+@pytest.mark.long(after=1)
+@pytest.mark.parametrize(
+    ("packed", "is_affected"),
+    [
+        ("self.w.astype(np.float16)", True),
+        ("np.ones(3, u32)", True),
+        ("np.ones(3, '<u2')", True),
+        ("self.w > 0", False),
+    ],
+)
+def test_a_stored_draft_is_judged_by_the_types_in_its_text_without_running_it(
+    packed, is_affected, tmp_path, monkeypatch
+):
+    text = f"""
+    open("ran", "w").close()
+    class Mine(Rules):
+        k = option(u32, 1)  # no uint8
+        def share(self):
+            self.pack(1.0, {packed})
+            self.seen = {{u32(self.rate)}}
+        def merge(self):
+            pass
+    """
+    gs.run("tiny.toml", set={"policy.name": rule(tmp_path, text)}, out="run", engine="numpy", show=False)
+    Path("ran").unlink()
+    monkeypatch.setenv("GOSSAMER_TRUST", str(Path("run").resolve()))
+    found = named(corrections_since(17, Computed(gs.load("run").experiment, "sim")))
+    assert ("received its arrays" in found) == bool(found) == is_affected and not Path("ran").exists()
 
 
 def test_a_new_run_stores_the_last_revision():
@@ -306,5 +345,6 @@ def test_the_printed_command_has_the_pace_that_enforces_an_ignored_limit(pace, t
 )
 def test_only_rules_that_may_have_differed_from_python_are_corrected(body, kind, is_affected, tmp_path):
     source = rule(tmp_path, f"class Mine(Rules):\n  trust = kept(f32, 1.0, 'peers')\n  def share(self): {body}")
-    experiment = simulate(source, tmp_path / "run", "numpy", topology={"kind": kind}).experiment
+    recorded = {"hash": f"{load_with('', source, '.', 'policy', True).hash:08x}"}  # Those releases translated all.
+    experiment = simulate(source, tmp_path / "run", "numpy", topology={"kind": kind}, policy=recorded).experiment
     assert ("differ from Python" in named(corrections_since(14, Computed(experiment, "sim")))) == is_affected

@@ -295,3 +295,24 @@ def test_the_fleets_of_0_34_keep_their_images_and_take_updates(capfd):
     edit("slow.py", "3", "1")
     main(build("scheduled"))
     assert "the rules are part of the program" in "".join(capfd.readouterr())
+
+
+@pytest.mark.slow
+def test_a_class_of_0_34_that_has_become_a_draft_keeps_its_fleet_but_not_its_results(capsys):
+    edit("mine.py", "2.0", "float(((np.arange(4).astype(np.uint32) - 2) % 7).sum())")
+    edit("mine.py", "class ", "import numpy as np\nclass ")
+    Path("s.toml").write_text(STUDY % "mine.py:Mine")
+    half = run("policy.name=mine.py:Mine experiment.rounds=2", "run")
+    run_released(V0_34_0, program([build("own"), half, ["study", "s.toml", "--jobs=1"]]))
+    image, weights = FleetFolder.read(Path("fleet-own")).image, gs.load("run").weights()
+    assert main(build("own")) == 0 and FleetFolder.read(Path("fleet-own")).image == image
+    assert main([*build("own"), "--out=another"]) == 2
+    assert main(["run", "run/experiment.toml", "--engine=numpy", "--out=again"]) == 0
+    assert np.array_equal(gs.load("again").weights(), weights)
+    capsys.readouterr()
+    assert main(run("policy.name=mine.py:Mine", "run", "--resume")) == 2
+    assert "did not wrap" in capsys.readouterr().err
+    assert main(["study", "s.toml", "--jobs=1"]) == 0
+    assert "2 runs, 1 of them cached" in "".join(capsys.readouterr())
+    edit("mine.py", "% 7", "% 5")
+    assert main(build("own")) == 2
