@@ -180,6 +180,8 @@ class Outcome:
             return False
         if self.last_scores is not None and self.last_scores.shape != (2, shape[1]):
             return False
+        if any(level.shape != shape or level.dtype != np.float32 for level in self.levels.values()):
+            return False
         own: list[NDArray[Any]] = [getattr(self, name) for name in _ARRAYS]
         return all(array.shape == shape and array.dtype == kind for array, kind in zip(own, _TYPES, strict=True))
 
@@ -340,8 +342,8 @@ class Cache:
                 later["guarantee"] = Guarantee(*map(float, arrays["guarantee"])) if "guarantee" in arrays else None
                 later["usage"] = Usage.read(arrays, arrays["tested"].shape)
                 if "totals" in arrays:
-                    later["totals"] = json.loads(str(arrays["totals"]))
-                    later["levels"] = {name: arrays[name] for name in _LEVELS if name == trial.metric.name}
+                    later["totals"] = dict(json.loads(str(arrays["totals"])))
+                    later["levels"] = {name: arrays[name] for name in _LEVELS}
                 metric = trial.experiment.network.objective.metric
                 outcome = Outcome(*(arrays[name] for name in _ARRAYS), **later, extra=extra, metric=metric)
                 if "at_s" in arrays:

@@ -287,7 +287,7 @@ def test_what_is_damaged_or_missing_is_run_again(finished: Path, tmp_path: Path)
         (of_other_type, lambda array: array.astype(np.complex64)),
     ):
         with np.load(path) as arrays:
-            changed = {name: change(array) for name, array in arrays.items() if name != "workload"}
+            changed = {name: change(array) for name, array in arrays.items() if name not in ("workload", "totals")}
         np.savez(path, **changed)
     out = tmp_path / "out"
     assert gossamer(["study", str(finished / "study.toml"), "--out", str(out), "--cache", str(trials)]) == 0
