@@ -72,7 +72,7 @@ class FleetFolder:
     image: bytes
     boards: int
     ids: tuple[int, ...] = ()  # The boards' numbers in frames and journals, if those are not their positions.
-    built_by: str | None = __version__  # The release of Gossamer that built the image; None before 0.35.0.
+    built_by: str | None = __version__  # The release of Gossamer that built the image; None before 0.36.0.
 
     @property
     def network(self) -> Network:
