@@ -76,6 +76,12 @@ class Job:
 
         return Learner(self)
 
+    @property
+    def predicts_with_state(self) -> bool:
+        """Whether predictions depend on more than the weights, which only a simulation in this process restores."""
+        model = self.experiment.model
+        return model.needs_torch and ("predict" in (model.rule_hooks or ()) or self.learner.has_state)
+
     @cached_property
     def draft_rules(self) -> tuple[str, ...]:
         """The names of the rule classes among `untranslated`."""

@@ -84,11 +84,12 @@ class Dataset:
     unclipped: NDArray[Any] | None = None  # [n, d]: the original features, if `scaling` has clipped some.
     objects: Objects | None = None  # in the images; a detector's grid makes targets of them
     axes: tuple[int, ...] = ()  # of one sample, where it came as an array
+    array_type: str = ""  # The name of that array's type.
     board_scaling: NDArray[np.float32] | None = None  # The mean and gain, [2, d], with which a fleet's boards made `x`.
     is_log: bool = False  # The rows seem to be in the order of time.
     before_test: NDArray[np.bool_] | None = None  # [n]: the rows to validate on, if `relation` chose the test rows
     has_inferred_classes: bool = False  # The classes are the labels that occur, because nothing lists them.
-    board_order: tuple[int, ...] = ()  # The feature of a fleet that each column of `x` is, if any was moved.
+    order: tuple[int, ...] = ()  # For each column of `x`, its position in the given sample, if any was moved.
     stand_ins: StandIns | None = None  # What a fleet's boards rehearse beside their own samples.
     relation: Relation | None = None  # It holds rows out, if a random choice would not be independent of the others.
     overlapping: Mask | None = None  # [n]: the windows that share readings with test rows, and so are not trained on

@@ -29,10 +29,10 @@ def interface_of(experiment: Experiment, dataset: Dataset) -> Interface:
     has_bytes = dataset.x.dtype == np.uint8
     front = None
     if dataset.board_scaling is not None:
-        front = fleet_source().describe_features(Path(data.files[0]), bool(dataset.board_order))
+        front = fleet_source().describe_features(Path(data.files[0]), bool(dataset.order))
     return Interface(
         shape=tuple(map(int, shape)) if shape and np.prod(shape) == width else (width,),
-        order=tuple(form.order) if form else dataset.board_order,
+        order=tuple(form.order) if form else dataset.order,
         features=tuple(form.columns if form else _column_names(dataset)),
         classes=_class_names(experiment, dataset),
         shift=None if scaling is None else scaling.shift,

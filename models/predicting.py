@@ -42,8 +42,7 @@ class Predictor:
             raise GossamerError(f"the set {name!r} uses its own built-in scaling", "predict", mend)
         x = samples_of(x, tuple(self._interface.shape), given)
         features = model_inputs(self._interface, self._experiment.network.input, x, "predict")
-        job, model = self._inference.job, self._experiment.model
-        if self._repeat and model.needs_torch and ("predict" in (model.rule_hooks or ()) or job.learner.has_state):
+        if self._repeat and self._inference.job.predicts_with_state:
             self._inference, self._repeat = Inference(self._repeat()), None
         if outputs:
             return self._inference.outputs(features, weights, node)

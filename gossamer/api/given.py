@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import json
-import math
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -18,9 +17,8 @@ from numpy.typing import NDArray
 
 from gossamer.api.datasets import without_datasets
 from gossamer.api.frames import Frames
-from gossamer.api.given_model import has_modules, put_model
-from gossamer.api.given_outputs import name_outputs
-from gossamer.api.given_scaling import scaling_of_model
+from gossamer.api.given_model import has_modules, put_model, with_named_module
+from gossamer.api.given_trained import naming_in, scaling_in
 from gossamer.api.graphs import topology_options
 from gossamer.api.models import Taken
 from gossamer.api.watch import warn
@@ -111,13 +109,13 @@ class Files:
         Raises: ExperimentError.
         """
         if _SCALING in self.others:
-            self.others[_SCALING] = scaling_of_model(
+            self.others[_SCALING] = scaling_in(
                 folder / EXPERIMENT_FILE, self.sections, overrides(options, folder)
             ).dumps()
             self.write(folder)
         if "weights.npy" not in self.others or not self.may_have_words or "file" not in self.sections.get("data", {}):
             return
-        naming = name_outputs(folder / EXPERIMENT_FILE, overrides(options, folder))
+        naming = naming_in(folder / EXPERIMENT_FILE, overrides(options, folder))
         if naming.warning is not None:
             warn(naming.warning)
             self.warnings.append(naming.warning)
@@ -224,7 +222,7 @@ def _as_files(experiment: Given, options: Mapping[str, Any]) -> Files:
         if has_default_fraction(experiment) and not is_chosen:  # Written out, it would declare rows public.
             values["data"].pop("test_fraction", None)
         return Files(values)
-    sections = dict(experiment)
+    sections = with_named_module(experiment, options)
     files, nodes = Files({}), None
     for name, key in {**TAGS, "topology": "kind"}.items():
         if isinstance(sections.get(name), str | type):
@@ -247,7 +245,7 @@ def _as_files(experiment: Given, options: Mapping[str, Any]) -> Files:
         samples = _array(given["x"], "x")
     taken = put_model(sections, samples, options, files.others)
     if taken is not None:
-        files.others["weights.npy"] = _npy(taken.weights)
+        files.others["weights.npy"] = taken.npy()
         files.others[_SCALING] = TrainedScaling().dumps()
         files.warnings += taken.warnings
         for warning in taken.warnings:
@@ -363,9 +361,8 @@ def _data(data: dict[str, Any], taken: Taken | None, frames: Frames) -> dict[str
     shape, is_reshaped = list(x.shape[1:]), False
     order: list[int] = []
     if taken is not None:
-        positions = np.arange(math.prod(shape))
-        moved = taken.arranged(positions.reshape(1, *shape)).ravel()
-        order = [] if np.array_equal(moved, positions) else moved.tolist()
+        moved = taken.positions(shape)
+        order = [] if np.array_equal(moved, np.arange(len(moved))) else moved.tolist()
         data.setdefault("scaling", "none")  # the model sees samples as it saw them before
         x = taken.arranged(x)
         if is_reshaped := tuple(shape) == taken.sample and axes_contradict(x.shape[1:], taken.input):

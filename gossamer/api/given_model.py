@@ -3,28 +3,45 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 from numpy.typing import NDArray
 
 from gossamer.api.models import Taken, is_model, take
-from gossamer.errors import ExperimentError, Problem
+from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment import TAGS, names_rules
 from gossamer.models.frameworks import pytorch
 
 MODULE_FILE: Final = "given_model.py"
 STATE_FILE: Final = "given_model.npz"
-# The types that a module may get. PyTorch can do little with the wider unsigned ones.
-_DTYPES: Final = {name: name for name in ("int64", "int32", "int16", "int8", "uint8", "bool")}
-_DTYPES.update(dict.fromkeys(("uint16", "uint32", "uint64"), "int64"))
+_NAMED: Final = "model.module"
 
 
 def has_modules(section: Any) -> bool:
     """Tell whether [model] has a PyTorch module or a list of them, or names one in a file."""
     model = section.get("layers", section.get("module")) if isinstance(section, Mapping) else section
     return names_rules(model) or any(map(pytorch.is_model, model if isinstance(model, list | tuple) else [model]))
+
+
+def with_named_module(tables: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the tables with the module that an override names. It decides how the samples are stored."""
+    section = tables.get("model")
+    if not names_rules(source := options.get(_NAMED)):
+        return dict(tables)
+    own = section if isinstance(section, Mapping) else {}
+    if own.get("module") == source:
+        return dict(tables)
+    return {**tables, "model": {key: own[key] for key in own.keys() & {"input"}} | {"module": source}}
+
+
+def model_options(tables: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
+    """Select the overrides with which `put_model` and `with_named_module` give other files than without."""
+    if names_rules(source := options.get(_NAMED)):
+        return {_NAMED: source}
+    if not has_modules(tables.get("model")) or _rules_use_module(tables, options) == _rules_use_module(tables, {}):
+        return {}
+    return {key: options[key] for key in map(".".join, TAGS.items()) if key in options}
 
 
 def put_model(
@@ -45,14 +62,14 @@ def put_model(
         fix = "remove it, and give the model a run's weights with run.load_into(model)"
         raise ExperimentError([Problem("", "model.weights", "has no effect beside a Keras or PyTorch model", fix)])
     model = own.pop("module", model)
-    if is_model(model) and not _rules_use_module(sections, options):
+    # Where only the data's files know the shape of a sample, loading the experiment translates the module.
+    has_shape = samples is not None or "input" in own or not pytorch.is_model(model)
+    if is_model(model) and has_shape and not _rules_use_module(sections, options):
         try:
             return _put_layers(sections, own, model, samples)
-        except Exception:  # Tracing a module can fail in any way. Running it shows its real mistakes.
+        except GossamerError:  # Loading the experiment finds the cause again, and tells it.
             if not pytorch.is_model(model) or "batch_norm" in own:
                 raise
-    if samples is not None and samples.dtype.name in _DTYPES:
-        own.setdefault("dtype", _DTYPES[samples.dtype.name])
     sections["model"] = own | ({"module": model} if isinstance(model, str) else _as_code(model, files))
     return None
 
@@ -61,14 +78,9 @@ def _put_layers(sections: dict[str, Any], own: dict[str, Any], model: Any, sampl
     train = sections.get("train")
     task = train.get("task") if isinstance(train, Mapping) else None
     shape = None if samples is None else samples.shape[1:]
-    if pytorch.is_model(model):
-        from gossamer.models.modules.probing import copy_of
-
-        with suppress(Exception):  # Tracing may leave its proxies in a module, which could then no longer be run.
-            model = copy_of(model)
     taken = take(model, shape, own.get("input"), task or "classification", own.get("batch_norm"))
-    others = {key: value for key, value in own.items() if key != "batch_norm"}
-    sections["model"] = {**others, "input": list(taken.input), "layers": taken.layers(), "weights": "weights.npy"}
+    others = {key: value for key, value in own.items() if key not in ("batch_norm", "dtype")}
+    sections["model"] = others | taken.options() | {"weights": "weights.npy"}
     if (learning := taken.trainable()) is not None and isinstance(train, Mapping):
         sections["train"] = {"trainable": learning, **train}
     return taken
@@ -89,7 +101,7 @@ def _rules_use_module(sections: Mapping[str, Any], options: Mapping[str, Any]) -
     """Tell whether a rule class needs the user's own module, with its names and its hidden features."""
     for role, key in TAGS.items():
         table = sections.get(role)
-        rules = options.get(f"{role}.{key}", table.get(key) if isinstance(table, Mapping) else None)
+        rules = options.get(f"{role}.{key}", table.get(key) if isinstance(table, Mapping) else table)
         if (isinstance(rules, type) or names_rules(rules)) and _hooks_of(rules, role):
             return True
     return False

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gossamer.api.given import Files, Given, as_files, code_name, from_here, plain_options
+from gossamer.api.given_model import model_options
 from gossamer.api.labels import Labels
 from gossamer.api.objects import beside_file, for_seed, is_object, is_seeded, tables_of, with_objects
 from gossamer.api.private_arrays import ARRAYS_FILE
@@ -82,7 +83,7 @@ def _sources(tables: Mapping[str, Any], scratch: Path) -> list[_Source]:
         if isinstance(experiment, Mapping) and isinstance(data := experiment.get("data"), Mapping):
             lists = {key: list(value) for key, value in data.items() if isinstance(value, Iterator)}
             experiment = {**experiment, "data": {**data, **lists}}  # They may be read more than once.
-        if has_objects or is_seeded(experiment):
+        if has_objects or is_seeded(experiment) or _has_other_model_files(experiment, tables):
             return _Source(name, experiment, None)
         whole = for_seed(experiment, 1) if isinstance(experiment, Mapping) else experiment
         return _Source(name, experiment, Draft.of(whole, scratch / name))
@@ -90,6 +91,11 @@ def _sources(tables: Mapping[str, Any], scratch: Path) -> list[_Source]:
     base = source("base", tables["study"]["experiment"])
     cases = enumerate(tables.get("case", []), 1)
     return [base, *(source(f"case-{n}", case["experiment"]) if "experiment" in case else base for n, case in cases)]
+
+
+def _has_other_model_files(experiment: Given, tables: Mapping[str, Any]) -> bool:
+    """Tell whether some trials need a module as code and others as layers, or name another module."""
+    return isinstance(experiment, Mapping) and any(model_options(experiment, dict([one])) for one in _options(tables))
 
 
 def _options(tables: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
@@ -181,10 +187,11 @@ class _Writer:
             experiment = source.experiment
             if labels or isinstance(experiment, Mapping):
                 experiment = with_objects(experiment, {key: self.labels.value(key, label) for key, label in labels})
-            key = source.name, labels, one.seed if is_seeded(experiment) else None
+            options = model_options(experiment, one.options) if isinstance(experiment, Mapping) else {}
+            key = source.name, labels, one.seed if is_seeded(experiment) else None, *options.items()
             if key not in paths:
                 whole = for_seed(experiment, one.seed) if isinstance(experiment, Mapping) else experiment
-                paths[key] = self.inputs.write(Draft.of(whole, self.scratch / str(len(paths)) / source.name))
+                paths[key] = self.inputs.write(Draft.of(whole, self.scratch / str(len(paths)) / source.name, options))
             yield {"case": one.case.name, "seed": one.seed, "objects": one.objects, "experiment": paths[key]}
 
     def _table(self, table: Mapping[str, Any], source: _Source) -> dict[str, Any]:

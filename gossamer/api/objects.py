@@ -20,7 +20,8 @@ from gossamer.util.seeding import call_with_seed, is_seeded_function
 
 # A function at any other key is more likely a schedule over rounds, which must not pass for a constant.
 _SEEDED_TABLES: Final = ("model", "data", "topology")
-_SEEDED_OPTIONS: Final = (("model", "layers"), ("data", "shards"))
+_SEEDED_OPTIONS: Final = (("model", "layers"), ("model", "module"), ("data", "shards"))
+_OF_MODULES: Final = ("layers", "module")  # Either option can have a module.
 _PER_SAMPLE: Final = frozenset({"split", "group", "specimen"})
 _OF_FILES: Final = (FILE_OPTIONS | {"set", "file"}) - {"scaling", "classes"}
 _OF_PARTITIONS: Final = _PER_SAMPLE.union({"partition", "fill"}, *PARTITION_OPTIONS.values())
@@ -34,7 +35,7 @@ def is_object(key: Any, value: Any) -> bool:
     if section == "data":
         return name in ARRAY_KEYS or (name in _PER_SAMPLE and not isinstance(value, str))
     is_weights = name in ("weights", "node_weights") and isinstance(value, np.ndarray)
-    return section == "model" and (is_weights or (name == "layers" and any(map(callable, _items(value)))))
+    return section == "model" and (is_weights or (name in _OF_MODULES and any(map(callable, _items(value)))))
 
 
 def is_seeded(experiment: Given) -> bool:
@@ -83,6 +84,8 @@ def _changed(section: str, table: Any, own: Mapping[str, Any]) -> Any:
     if is_seeded_function(shards):
         return lambda seed: _changed(section, table, {**own, "shards": call_with_seed(shards, seed)})
     left: set[str] = set()
+    if own.keys() & _OF_MODULES:
+        left = {*_OF_MODULES, "state", "hash", "layout"}
     if own.keys() & {"x", "shards"}:
         left = {"shards", *(_OF_FILES if table.keys() & {"set", "file"} else ())}
     if "shards" in own:
@@ -128,9 +131,10 @@ def for_seed(tables: Mapping[str, Any], seed: Any) -> dict[str, Any]:
         if isinstance(table := found.get(name), Mapping) and is_seeded_function(table.get(key)):
             found[name] = {**table, key: call_with_seed(table[key], int(seed))}
     model = found.get("model")
-    if any(map(is_seeded_function, listed := _items(model.get("layers") if isinstance(model, Mapping) else model))):
+    key = "module" if isinstance(model, Mapping) and "module" in model else "layers"
+    if any(map(is_seeded_function, listed := _items(model.get(key) if isinstance(model, Mapping) else model))):
         listed = [call_with_seed(item, int(seed)) if is_seeded_function(item) else item for item in listed]
-        found["model"] = {**model, "layers": listed} if isinstance(model, Mapping) else listed
+        found["model"] = {**model, key: listed} if isinstance(model, Mapping) else listed
     if isinstance(data := found.get("data"), Mapping) and "x" in data and _lacks_dataset(data.get("shards")):
         found["data"] = _partitioned(dict(data))
     return found

@@ -12,6 +12,7 @@ from gossamer.api.spelling import python_spelling
 from gossamer.api.watch import choose, watching
 from gossamer.errors import GossamerError, RunError
 from gossamer.fleet.trial.study_report import FleetEnding
+from gossamer.runs.engines import check_engine
 from gossamer.runs.studying import StudyEnding, StudyRequest, announce, run_study
 from gossamer.runs.trials import open_trial
 from gossamer.trials import (
@@ -180,6 +181,7 @@ def study(
     `jobs` is the number of parallel trials; the default is one per core. Trials run in separate processes, so a script
     must call this under `if __name__ == "__main__":`. Raises GossamerError.
     """
+    check_engine(engine, None, None)
     folders = [None if path is None else Path(path) for path in (out, cache)]
     request = StudyRequest(Path(), folders[0], folders[1], jobs, engine, ray_address, track)
     if not isinstance(file, Mapping):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from gossamer.api.given import Files, as_files
+from gossamer.api.given import Files, Options, as_files
 from gossamer.api.private_arrays import ARRAYS_FILE
 from gossamer.api.stored_arrays import with_same_arrays
 from gossamer.experiment import dump
@@ -28,9 +28,12 @@ class Draft:
     contents: dict[str, bytes]
 
     @classmethod
-    def of(cls, experiment: Any, folder: Path) -> Draft:
-        """Write an experiment without functions of the seed. Raises GossamerError, OSError."""
-        files = as_files(experiment)
+    def of(cls, experiment: Any, folder: Path, options: Options = None) -> Draft:
+        """Write an experiment without functions of the seed, for trials with these `model_options`.
+
+        Raises: GossamerError, OSError.
+        """
+        files = as_files(experiment, options)
         path = files.write(folder).resolve()
         files.name_outputs(folder)
         return cls(files, path, {file.name: file.read_bytes() for file in folder.glob("*")})

@@ -67,13 +67,6 @@ class Engine(StrEnum):
     TORCH = "torch"
 
 
-class Workers(StrEnum):
-    """Where the runs of a study run."""
-
-    LOCAL = "local"
-    RAY = "ray"
-
-
 def _hide_type(parameter: Any) -> None:
     """Replace a type in the help, such as `<list[Path]>`, by a placeholder or the choices. An argument needs none."""
     typed_row = parameter.get_help_record
@@ -221,7 +214,9 @@ Tracked = Annotated[
 Jobs = Annotated[
     int | None, typer.Option(min=1, help="Number of parallel processes [default: one per core].", show_default=False)
 ]
-WorkersEngine = Annotated[Workers, typer.Option(help="Run on this machine's cores or on a Ray cluster.")]
+WorkersEngine = Annotated[
+    str, typer.Option(metavar="local|ray", help="Run on this machine's cores or on a Ray cluster.")
+]
 RayAddress = Annotated[
     str | None,
     typer.Option(

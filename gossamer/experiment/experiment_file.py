@@ -11,7 +11,7 @@ from gossamer.errors import ExperimentError, Problem
 from gossamer.experiment._checks import check, check_link
 from gossamer.experiment._load import OtherLoader, Tables
 from gossamer.experiment._model import Experiment
-from gossamer.experiment._sections import FaultsSection
+from gossamer.experiment._sections import FaultsSection, ModelSection
 from gossamer.experiment.attack import complete_attack, unfit_for_attack
 from gossamer.experiment.burst_checks import unfit_for_burst
 from gossamer.experiment.data import DataSection
@@ -26,7 +26,7 @@ from gossamer.experiment.limits import check_links
 from gossamer.experiment.lost_nodes import forget_written_default
 from gossamer.experiment.measured_radio import measured_frame_loss
 from gossamer.experiment.measurements import other_clock
-from gossamer.experiment.module_section import complete_module, unfit_for_torch, with_rule_hooks
+from gossamer.experiment.module_section import as_trained, complete_module, unfit_for_torch, with_rule_hooks
 from gossamer.experiment.own_rules import CODE_KEYS, OwnRules
 from gossamer.experiment.public_rows import check_arrays_exist
 from gossamer.experiment.radio_choice import settle_radio
@@ -164,7 +164,7 @@ class _Loader(OtherLoader):
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
-        return experiment
+        return as_trained(experiment) if experiment.model.outcome.is_taken else experiment
 
     def _with_measured(self, experiment: Experiment) -> Experiment:
         """Check the clock of `time.measured`, and take its loss unless the user has set `link.loss`."""
@@ -224,8 +224,8 @@ class _Loader(OtherLoader):
             sections = sections | {"faults": faults}
         may_run = self._may_run("model") and not self._problems
         sections, wrong = complete_module(sections, self._path.parent, may_run)
-        if getattr(sections.get("model"), "layout", None) is not None:  # Most checks need the layers.
-            wrong += check(sections)
+        if isinstance(model := sections.get("model"), ModelSection) and (model.layout or model.outcome.is_taken):
+            wrong += check(sections)  # Most checks need the layers.
         for finding in wrong:
             self._note(*finding)
         data = sections.get("data")

@@ -20,6 +20,7 @@ from gossamer.experiment._model import Experiment
 from gossamer.experiment.box_files import BOX_FORMATS
 from gossamer.experiment.named_files import PATHS, with_files
 from gossamer.experiment.shared_copies import store_copy
+from gossamer.experiment.taken_weights import are_taken
 from gossamer.experiment.trained_scaling import copy_scaling
 from gossamer.util.given_form import FORM_FILE, GivenForm
 
@@ -66,7 +67,11 @@ def copy_small_files(
     if section == "data" and (names_further_files or experiment.train.is_private):
         return {}
     outside = [path for path in _paths(experiment, section) if not path.is_relative_to(kept)]
-    copies = _copy_if_small(outside, target, copy_file)
+    copies = _copy_if_small([path for path in outside if not are_taken(path)], target, copy_file)
+    for path in filter(are_taken, outside):
+        copies[path] = target / "module" / path.name
+        copies[path].parent.mkdir(parents=True, exist_ok=True)
+        copy_file(path, copies[path])
     for weights in copies if section == "model" else ():
         copy_scaling(weights, copies[weights])
     return copies

@@ -37,11 +37,14 @@ class MisfitError(Exception):
 
 def incomplete(model: ModelSection) -> Iterator[Finding]:
     """Yield why the section does not describe one list of layers."""
+    if model.axes is not None and model.input is None:
+        yield ("model", "axes"), "needs model.input", "add that: [height, width, channels]"
     if model.module is not None:
-        for key in ("layers", "architecture", "weights", "node_weights", "node_init"):
+        starts = () if model.layout is None else ("node_weights", "node_init")  # Without it, layers may yet replace it.
+        for key in ("layers", "architecture", "weights", *starts):
             if getattr(model, key) is not None:
                 yield ("model", key), "does not apply to model.module, which brings its layers and weights", "remove it"
-    elif own := [key for key in ("state", "dtype", "hash", "layout") if getattr(model, key) is not None]:
+    elif own := [key for key in ("state", "batch_norm", "dtype", "hash", "layout") if getattr(model, key) is not None]:
         yield ("model", own[0]), "applies only to model.module", "remove it"
     elif model.architecture is None:
         if model.layers is None:

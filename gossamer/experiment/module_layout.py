@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass, field
 from typing import Annotated, Final
 
 from pydantic import Field
@@ -12,6 +13,15 @@ from gossamer.spec.constants import LayerKind
 from gossamer.spec.nn import Layer, Shape
 
 _RATE_UNIT: Final = 1 << 24
+
+
+@dataclass(frozen=True)
+class ModuleOutcome:
+    """What came of translating a module. It makes no other experiment, so all compare as equal."""
+
+    is_taken: bool = field(default=False, compare=False)  # Its layers and weights have taken its place.
+    obstacle: str = field(default="", compare=False)  # The first reason why they have not.
+    warnings: tuple[str, ...] = field(default=(), compare=False)
 
 
 class HeldLayer(Section):

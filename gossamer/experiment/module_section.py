@@ -1,34 +1,51 @@
 """Bring a PyTorch module into an experiment: `module = "net.py:Net"` in [model].
 
-Loading runs the module once, and writes its layout into the section. A run's folder therefore opens without running it.
+Loading runs the module once. If nodes can compute it, its layers and weights take its place. Otherwise it is a draft,
+and its layout is written into the section. Either way, a run's folder opens without running it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer.errors import ExperimentError, GossamerError, RunError
+from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
 from gossamer.experiment._explain import Finding
+from gossamer.experiment._load import MODULE_OPTIONS, frozen_tables
+from gossamer.experiment._model import Experiment
 from gossamer.experiment._sections import ExperimentSection, ModelSection, TrainSection
 from gossamer.experiment.data import DataSection
-from gossamer.experiment.module_layout import ModuleLayout
+from gossamer.experiment.module_layout import ModuleLayout, ModuleOutcome
 from gossamer.experiment.own_rules import OwnRules, short, split
 from gossamer.experiment.section import Section
 from gossamer.experiment.setup import Setup
-from gossamer.spec.constants import ELEMENTS_MAX, Task
+from gossamer.experiment.taken_weights import store_weights
+from gossamer.experiment.trained_scaling import TrainedScaling
+from gossamer.spec.constants import Task
 from gossamer.spec.tasks import task_of
 
 if TYPE_CHECKING:
     from torch import nn
 
-    from gossamer.models.dataset import Dataset
     from gossamer.models.modules.loading import ModuleCode
+    from gossamer.models.modules.translating import Translation
+    from gossamer.models.taken_outputs import Naming
 
 KEY: Final = ("model", "module")
 _HASH_DIGITS: Final = 16
-_LAYOUTS: Final[dict[tuple[Any, ...], ModuleLayout]] = {}  # A run loads its experiment several times.
+# A run loads its experiment several times, and a study once for each trial.
+_EXAMINED: Final[dict[tuple[Any, ...], Translation | _Draft]] = {}
+_TRAINED: Final[dict[str, tuple[TrainedScaling, Naming]]] = {}
+
+
+@dataclass(frozen=True)
+class _Draft:
+    layout: ModuleLayout
+    obstacle: str
+    has_tokens: bool
 
 
 def with_rule_hooks(sections: Mapping[str, Section]) -> dict[str, Section]:
@@ -44,7 +61,7 @@ def with_rule_hooks(sections: Mapping[str, Section]) -> dict[str, Section]:
 def complete_module(
     sections: Mapping[str, Section], folder: Path, may_run: bool
 ) -> tuple[dict[str, Section], list[Finding]]:
-    """Return the sections with the module's file found from a folder, and with its layout; and what is wrong."""
+    """Return the sections with the module's layers, or else its layout and its file's whole path; and what is wrong."""
     model, head, data, train = map(sections.get, ("model", "experiment", "data", "train"))
     if not isinstance(model, ModelSection) or model.module is None:
         return dict(sections), []
@@ -57,28 +74,17 @@ def complete_module(
         return found, []
     try:
         code = _code_of(model, may_run)
-        model = model.with_code(code).model_copy(update={"hash": code.digest[:_HASH_DIGITS]})
-        modules = code.modules(head.seed)
-        if len(modules) not in (1, head.nodes):
+        if len(modules := code.modules(head.seed)) not in (1, head.nodes):
             what = f"lists {len(modules)} modules for {head.nodes} nodes"
             return found, [(KEY, what, "give one for each node, or a single one for all")]
-        if model.layout is None or sections["model"].hash is None:
-            key = (
-                code.digest,
-                head.seed,
-                model.input,
-                model.dtype,
-                model.classes,
-                model.rule_hooks,
-                repr(data),
-                train.task,
-            )
-            if key not in _LAYOUTS:
-                from gossamer.models.modules.describing import describe
-
-                task = task_of(Task[(train.task or "classification").upper()])
-                _LAYOUTS[key] = describe(modules, model, _samples(data, head, task), task.has_classes)
-            model = model.model_copy(update={"layout": _LAYOUTS[key]})
+        code = code.with_opened(head.seed)
+        if model.hash is not None and model.layout is not None:
+            return found | {"model": model.with_code(code)}, []
+        key = code.digest, code.code.opened, head.seed, repr(model), repr(data), train.task
+        if key not in _EXAMINED:
+            _EXAMINED[key] = _examine(modules, model, data, head, train.task or "classification")
+        if not isinstance(examined := _EXAMINED[key], _Draft):
+            return found | _with_layers(examined, model, train), []
     except ExperimentError as error:
         return found, [(KEY, str(problem), None) for problem in error.problems]
     except GossamerError as error:
@@ -86,25 +92,94 @@ def complete_module(
             tuple(where.split(".")) if (where := error.where or "").startswith("model.") and ":" not in where else None
         )
         return found, [(key, error.what, error.mend) if key else (KEY, str(error), None)]
-    if "float" not in model.layout.dtype and data.file is not None and "scaling" not in data.model_fields_set:
-        found["data"] = data.model_copy(update={"scaling": "none"})  # Tokens must stay what they are.
-    return found | {"model": model}, []
+    model = model.model_copy(update={"hash": code.digest[:_HASH_DIGITS], "layout": examined.layout})
+    model = model.with_code(code).with_outcome(ModuleOutcome(obstacle=examined.obstacle))
+    return found | {"model": model, "data": _for_tokens(data) if examined.has_tokens else data}, []
 
 
-def _samples(data: DataSection, head: ExperimentSection, task: Any) -> Dataset:
-    """Read the data without a model, and without scaling them. Raises ExperimentError."""
-    from gossamer.models.data import load
-    from gossamer.models.files import Purpose, read
+def _examine(
+    modules: Sequence[nn.Module], model: ModelSection, data: DataSection, head: ExperimentSection, task_name: str
+) -> Translation | _Draft:
+    """Translate a module, or else describe it. One that was recorded as a draft stays one. Raises GossamerError."""
+    from gossamer.models.modules.describing import describe, has_embedding, read_samples
+    from gossamer.models.modules.translating import translate
 
-    if data.set is not None:
-        return load(data.set)
-    outputs = len(data.label) if isinstance(data.label, tuple) else 1
-    stand_in = task(1, (1, 1, outputs), tuple(map(float, task.options.values())))
-    unscaled, purpose = data.model_copy(update={"scaling": "none"}), Purpose.of_experiment(data, head.seed)
-    dataset, problems = read(unscaled, task=stand_in, purpose=purpose, features_max=ELEMENTS_MAX)
-    if dataset is None:
-        raise ExperimentError(problems)
-    return dataset
+    task = task_of(Task[task_name.upper()])
+    samples = read_samples(data, head.seed, task)
+    if samples is None and model.input is None:
+        raise RunError(
+            f"is missing, and {data.called} does not tell it", "model.input", "add [height, width, channels]"
+        )
+    obstacle = "it was recorded as a draft"
+    try:
+        if model.hash is None:
+            return translate(modules, model, samples.axes if samples and model.axes is None else None, task_name)
+    except GossamerError as error:
+        if model.batch_norm is not None or samples is None:
+            raise
+        first = error.problems[0] if isinstance(error, ExperimentError) else Problem("", "", error.what)
+        obstacle = str(replace(first, mend=None))
+    if samples is None:
+        raise RunError(f"cannot be trained on {data.called}, because {obstacle}", "model.module", "remove model.hash")
+    layout = describe(modules, model, samples, task.has_classes)
+    return _Draft(layout, obstacle, "float" not in layout.dtype or any(map(has_embedding, modules)))
+
+
+def _for_tokens(data: DataSection) -> DataSection:
+    """Let tokens stay what they are: unscaled, and with the columns of an array that look like counters."""
+    unscaled = {"scaling": "none"} if data.file is not None and data.scaling == "auto" else {}
+    return data.model_copy(update=unscaled | ({"features": data.features or ("x",)} if data.kind == "npz" else {}))
+
+
+def _with_layers(found: Translation, model: ModelSection, train: TrainSection) -> dict[str, Section]:
+    """Return [model] and [train] as they would be if the module's layers and weights were written into them."""
+    kept = {key: getattr(model, key) for key in model.model_fields_set.difference(MODULE_OPTIONS)}
+    options = kept | frozen_tables(found.options) | {"weights": store_weights(found.npy, TrainedScaling())}
+    model = ModelSection.model_validate(options).with_outcome(ModuleOutcome(is_taken=True, warnings=found.warnings))
+    if found.trainable is not None and "trainable" not in train.model_fields_set:
+        train = train.model_copy(update={"trainable": tuple(found.trainable)})
+    return {"model": model, "train": train}
+
+
+def as_trained(experiment: Experiment) -> Experiment:
+    """Let the weights of a translated module keep the scaling and the order of classes that they were trained with.
+
+    Raises: ExperimentError.
+    """
+    from gossamer.models.prepare import deal
+    from gossamer.models.taken_outputs import Naming, name_outputs
+    from gossamer.models.taken_scaling import may_scale, scaling_of_model
+    from gossamer.preparing import job_of
+
+    model, data, train = experiment.model, experiment.data, experiment.train
+    npy = Path(str(model.weights)).read_bytes()
+
+    def scaled(scaling: TrainedScaling) -> Experiment:
+        weights = store_weights(npy, scaling)
+        return experiment.model_copy(update={"model": model.model_copy(update={"weights": weights})})
+
+    key = repr((model, data, experiment.experiment, train.task, train.task_options, train.trainable, train.is_private))
+    if key not in _TRAINED:
+        try:
+            job = job_of(experiment, deal(experiment))
+            scaling = scaling_of_model(job) if may_scale(experiment) else TrainedScaling()
+            if scaling.dumps() != TrainedScaling().dumps():
+                job = job_of(trained := scaled(scaling), deal(trained))
+        except ExperimentError:
+            return experiment  # Running it reports this, with whatever else is wrong.
+        _TRAINED[key] = scaling, Naming() if data.file is None else name_outputs(job)
+    scaling, naming = _TRAINED[key]
+    outcome = replace(model.outcome, warnings=(*model.outcome.warnings, *filter(None, [naming.warning])))
+    named = data if naming.classes is None else data.model_copy(update={"classes": naming.classes})
+    return experiment.model_copy(update={"model": scaled(scaling).model.with_outcome(outcome), "data": named})
+
+
+def draft_note(model: ModelSection) -> str:
+    """Say why the engine torch runs a module; nothing if there is none."""
+    if model.module is None:
+        return ""
+    why = model.outcome.obstacle or "it was recorded as a draft"
+    return f"note: the model runs in PyTorch ({why}); `gossamer experiment check` says more"
 
 
 def _code_of(model: ModelSection, may_run: bool) -> ModuleCode:
@@ -134,7 +209,14 @@ def _code_of(model: ModelSection, may_run: bool) -> ModuleCode:
 
 def module_code(model: ModelSection) -> ModuleCode:
     """Return the code of a section that has a module. Raises GossamerError if it must not run."""
-    return model.module_code or _code_of(model, may_run=False)
+    if (code := model.module_code) is None:
+        return _code_of(model, may_run=False)
+    return code if model.state is None else replace(code, state=Path(model.state))  # A trial reads a copy of that.
+
+
+def module_imports(model: ModelSection) -> AbstractContextManager[None]:
+    """Let the imports within a module's methods find the copies of the user's modules."""
+    return nullcontext() if model.module_code is None else model.module_code.code.imported()
 
 
 def modules_of(experiment: Setup) -> Sequence[nn.Module]:

@@ -1,8 +1,8 @@
 """Define [policy]: the options of each way to share and merge."""
 
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Literal, Self, cast
 
-from pydantic import Field
+from pydantic import Field, PrivateAttr
 
 from gossamer.experiment.own_rules import OwnRules, PolicySource
 from gossamer.experiment.section import (
@@ -20,6 +20,7 @@ from gossamer.spec.constants import PROBES_MAX, PolicyKind
 
 if TYPE_CHECKING:
     from gossamer.rules import Program
+    from gossamer.rules.drafts.program import Draft
 
 GIST_FIFO = 10  # places, by default
 Bits = Literal[32, 16, 8, 4, 2, 1]
@@ -207,6 +208,7 @@ class RulesPolicy(_Policy, OwnRules):
     """Filled in from the class; do not set it. Whether all other nodes are peers, regardless of the topology."""
     asks: bool = False
     """Filled in from the class; do not set it. Whether nodes request parts from each other and wait for them."""
+    _is_alone: bool = PrivateAttr(False)
 
     @property
     def kind(self) -> PolicyKind:
@@ -216,7 +218,15 @@ class RulesPolicy(_Policy, OwnRules):
     @property
     def program(self) -> Program:
         """Read the class. Raises RulesError."""
-        return self.load(self.name, "policy")
+        program = self.load(self.name, "policy")
+        return cast("Draft", program).alone() if (self.__pydantic_private__ or {}).get("_is_alone") else program
+
+    def alone(self) -> Self:
+        """Return the section for nodes that share nothing (`Draft.alone`), with only the options of its class."""
+        defaults = {key: one.default for key, one in RulesPolicy.model_fields.items() if key not in ("name", "hash")}
+        section = self.model_copy(update=defaults)
+        section._is_alone = True
+        return section
 
 
 BuiltInPolicy = Annotated[

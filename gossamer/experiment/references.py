@@ -6,8 +6,10 @@ from dataclasses import asdict, dataclass
 from typing import Literal
 
 from gossamer.experiment._model import Experiment
-from gossamer.experiment._sections import ScheduleSection, TrainSection
-from gossamer.experiment.policies import LocalPolicy
+from gossamer.experiment._sections import RulesSchedule, ScheduleSection, TrainSection
+from gossamer.experiment.module_section import with_rule_hooks
+from gossamer.experiment.own_rules import OwnRules
+from gossamer.experiment.policies import LocalPolicy, PolicySection, RulesPolicy
 from gossamer.experiment.topologies import RingTopology
 from gossamer.experiment.unstated import FORMER_MAX_NORM
 from gossamer.spec.local import most_steps
@@ -21,27 +23,45 @@ class Training:
     lr: float
     weight_decay: float = 0.0
 
-    def __str__(self) -> str:
-        return f"{self.optimizer}, a cosine schedule from {self.lr:g}, and a weight decay of {self.weight_decay:g}"
+    def describe(self, experiment: Experiment) -> str:
+        """Name the settings, for the experiment that `trained_with` has returned."""
+        schedule = "a cosine schedule" if experiment.schedule.program is None else "your schedule"
+        return f"{self.optimizer}, {schedule} from {self.lr:g}, and a weight decay of {self.weight_decay:g}"
+
+
+def _defines_task(section: PolicySection | ScheduleSection | RulesSchedule) -> bool:
+    """Tell whether a section's class has `loss` or `predict`. Without them, the model may not learn its task at all."""
+    return isinstance(section, OwnRules) and not section.program.hooks.isdisjoint(("loss", "predict"))
 
 
 def trained_with(experiment: Experiment, training: Training) -> Experiment:
-    """Return an experiment that takes the same steps, but with these settings and a cosine schedule."""
-    kept = ("batch", "local_steps", "local_epochs", "trainable", "task", "task_options")
+    """Return an experiment that takes the same steps, but with these settings and a cosine schedule.
+
+    A schedule that defines the loss or the prediction stays.
+    """
+    kept = ("batch", "local_steps", "local_epochs", "trainable", "task", "task_options", "device")
     train = TrainSection(**{name: getattr(experiment.train, name) for name in kept}, **asdict(training))
-    return experiment.model_copy(update={"train": train, "schedule": ScheduleSection(policy="cosine")})
+    schedule = experiment.schedule if _defines_task(experiment.schedule) else ScheduleSection(policy="cosine")
+    return experiment.model_copy(update={"train": train, "schedule": schedule})
 
 
 def without_sharing(experiment: Experiment) -> Experiment:
-    """Return an experiment with the same data, model, training and schedule, whose nodes have no links or faults."""
-    head = experiment.experiment
+    """Return an experiment with the same data, model, training and schedule, whose nodes have no links or faults.
+
+    Of its policy, only a class's loss and prediction stay.
+    """
+    head, own = experiment.experiment, experiment.policy
+    policy = LocalPolicy(name="local", max_norm=FORMER_MAX_NORM)  # Stored references are named with this limit.
+    if isinstance(own, RulesPolicy) and _defines_task(own):
+        policy = own.alone()
+    sections = with_rule_hooks({"model": experiment.model, "schedule": experiment.schedule, "policy": policy})
     return Experiment.model_construct(
         experiment=head.model_copy(update={"pace": "lockstep", "eval_every": head.rounds}),
         data=experiment.data,
-        model=experiment.model,
+        model=sections["model"],
         train=experiment.train,
         schedule=experiment.schedule,
-        policy=LocalPolicy(name="local", max_norm=FORMER_MAX_NORM),  # Stored references are named with this limit.
+        policy=policy,
         topology=RingTopology(kind="ring"),
     )
 

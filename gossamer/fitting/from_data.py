@@ -24,6 +24,7 @@ from gossamer.fitting.space import Architecture
 from gossamer.fleet.image.trained_on import TrainedOn
 from gossamer.fleet.image.weights_file import Given
 from gossamer.models import Dataset, files, partition
+from gossamer.models.axes import axes_contradict
 from gossamer.models.dataset import Relation
 from gossamer.models.describing import interface_of
 from gossamer.models.file_notes import describe_test_rows
@@ -115,6 +116,10 @@ def data_problem(source: Path, overrides: Sequence[str], seed: int, watcher: Wat
         raise GossamerError("all samples have the same label, so there is nothing to learn", dataset.name)
     features = dataset.x.shape[1]
     shape = input_shape(_option(tables, "model", "input"), features, _known_shape(data, features))
+    is_for_module = _option(tables, "model", "module") is not None and axes_contradict(dataset.axes, shape)
+    if is_for_module or _option(tables, "model", "axes") not in (None, "hwc"):
+        what = "has its samples in another order than height, width and channels, which a search needs"
+        raise GossamerError(what, dataset.name, "search on a transposed copy")
     rows = np.arange(len(dataset.y)) if dataset.overlapping is None else np.flatnonzero(~dataset.overlapping)
     if (given_test := _given_test(dataset, data, tables)) is None:
         test, rest, _ = _hold_out(dataset, rows, data.test_fraction, derived_seed(seed, "test"))

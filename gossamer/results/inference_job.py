@@ -12,7 +12,7 @@ from gossamer.job import Job
 from gossamer.models.inference import Inference
 from gossamer.results.corrections import Correction, named
 from gossamer.results.kept import kept_job
-from gossamer.results.recorded import MODEL, Recorded, corrections_of
+from gossamer.results.recorded import MODEL, Recorded, corrections_of, recorded_threads
 from gossamer.spec.nn import F32
 
 # Other test samples give another score by chance, so the weights may lose this much.
@@ -58,9 +58,8 @@ def repeated_job(run: Recorded) -> Job:
     from gossamer import preparing, twin_sim
 
     job, stored = preparing.prepare(run.experiment), run.weights()
-    threads = run.info.get("facts", {}).get("threads")
     with TemporaryDirectory(prefix="gossamer-") as folder:
-        with twin_sim.open_place(job, "sim", "torch", Path(folder), threads) as place:
+        with twin_sim.open_place(job, "sim", "torch", Path(folder), recorded_threads(run.info)) as place:
             place.start(0)
             for number in range(run.rounds):
                 place.round(number)

@@ -451,6 +451,11 @@ def way_on(folder: Path, experiment: Experiment, done: int) -> str | None:
     )
 
 
+def recorded_threads(info: Mapping[str, Any]) -> int | None:
+    """Return the threads of a run of the engine torch, on which its last bits depend; None for any other run."""
+    return info.get("facts", {}).get("threads") if info["engine"] == "torch" else None
+
+
 def recorded_engine(folder: Path) -> str:
     """Return the engine a run was recorded with."""
     return str(read_info(folder)["engine"])

@@ -20,12 +20,15 @@ EXTRA: Final = "extra."  # It begins the names of extra columns.
 UNREADABLE: Final = (OSError, ValueError, TypeError, KeyError, EOFError, BadZipFile, zlib.error)
 
 
-def stored_columns(path: Path) -> tuple[NDArray[np.uint32], dict[str, Values]]:
-    """Return the CRCs of the weights and the extra columns in a trial's file, each [R, N]. Raises RunError."""
+def stored_columns(path: Path) -> tuple[NDArray[np.uint32], dict[str, Values], str]:
+    """Return the CRCs of the weights and the extra columns in a trial's file, each [R, N], and its `device`.
+
+    Raises: RunError.
+    """
     try:
         with path.open("rb") as file, np.load(file, allow_pickle=False) as arrays:
             check_format(arrays.get("format"), FORMAT, path)
-            return arrays["weights_crc"], stored_extra(arrays)
+            return arrays["weights_crc"], stored_extra(arrays), str(arrays.get("device", ""))
     except UNREADABLE as error:
         raise RunError("is damaged", str(path), "repeat the study, which runs this trial again") from error
 

@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 from gossamer.errors import CoreError, GossamerError, NodeLostError
 from gossamer.job import Job
 from gossamer.record import Recorder
-from gossamer.results.recorded import way_on
+from gossamer.results.recorded import recorded_threads, way_on
 from gossamer.runs.recovering import weights_after
 from gossamer.util.text import counted
 
@@ -34,8 +34,9 @@ def keeping_last_good(
             say(f"the rules failed; recovering the weights after {counted(recorder.committed, 'round')}")
             with suppress(GossamerError), TemporaryDirectory(prefix="gossamer-") as empty:
                 state = recorder.folder if where == "sim" else Path(empty)
-                weights = weights_after(job, recorder.committed, engine, state)
-                if weights is not None and recorder.reader().read().is_last(weights):
+                run = recorder.reader().read()
+                weights = weights_after(job, recorder.committed, engine, state, recorded_threads(run.info))
+                if weights is not None and run.is_last(weights):
                     recorder.keep(weights)
         mend = way_on(recorder.folder, job.experiment, recorder.committed) or "start a new run with another --out"
         error.mend = f"correct it, then {mend}"

@@ -17,8 +17,9 @@ from gossamer.util.user_code import in_words
 def recovered_weights(job: Job, recorder: Recorder, watcher: Watcher, is_repeatable: bool) -> F32 | None:
     """Return the last weights where the place did not tell them, and record if a repeatable run has wrong ones."""
     run = recorder.reader().read()
+    lacks_state = job.predicts_with_state and not job.learner.has_run  # Computing the weights restores that, too.
     with suppress(RunError):  # A damaged file is replaced.
-        if (kept := run.weights()) is not None:
+        if not lacks_state and (kept := run.weights()) is not None:
             return kept
     try:
         with watcher.building("computing the final weights, and checking them against the nodes' CRCs"):

@@ -14,7 +14,7 @@ from gossamer.errors import RunError
 from gossamer.job import Job
 from gossamer.record import Run
 from gossamer.results.corrections import named
-from gossamer.results.recorded import STATE, corrections_of
+from gossamer.results.recorded import STATE, corrections_of, recorded_threads
 from gossamer.spec.nn import F32
 
 
@@ -44,7 +44,8 @@ def recover_weights(run: Run, job: Job) -> F32:
         mend = "gossamer experiment replay names the first difference"
     else:
         with TemporaryDirectory(prefix="gossamer-") as empty:
-            weights = weights_after(job, run.rounds, _engine(job), Path(empty))
+            engine = "torch" if run.info["engine"] == "torch" else _engine(job)
+            weights = weights_after(job, run.rounds, engine, Path(empty), recorded_threads(run.info))
         mend = "compare it with a run on sim"
     if weights is None or not run.is_last(weights):
         if corrections := corrections_of(run):
@@ -65,11 +66,11 @@ def _engine(job: Job) -> str:
     return "native"
 
 
-def weights_after(job: Job, rounds: int, engine: str, folder: Path) -> F32 | None:
+def weights_after(job: Job, rounds: int, engine: str, folder: Path, threads: int | None) -> F32 | None:
     """Simulate up to a round, from the state in a folder if it has one."""
     from gossamer.twin_sim.events import EventPlace
 
-    with twin_sim.open_place(job, "sim", engine, folder) as place:
+    with twin_sim.open_place(job, "sim", engine, folder, threads) as place:
         kept = None
         if job.experiment.experiment.pace == "free":
             kept = cast(EventPlace, place).keep_weights(lambda number: number == rounds - 1)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment import Experiment, ranges
 from gossamer.experiment.attack import check_trusted
+from gossamer.experiment.module_section import draft_note
 from gossamer.job import Job
 from gossamer.place import Tell
 from gossamer.record import Recorder, Run, RunReader, is_run, read_events, read_run, recorded_engine
@@ -22,7 +23,14 @@ from gossamer.results.constant import constant_score
 from gossamer.results.drafts import untranslated_note
 from gossamer.results.extra_columns import node_means
 from gossamer.results.own_files import is_free
-from gossamer.results.recorded import honest_only, last_scores_of, place_text, untested_nodes_of
+from gossamer.results.recorded import (
+    honest_only,
+    last_scores_of,
+    place_text,
+    read_info,
+    recorded_threads,
+    untested_nodes_of,
+)
 from gossamer.results.references import labelled
 from gossamer.runs.driving import Progress, Stop, drive
 from gossamer.runs.folders import folder_to_resume, new_folder
@@ -124,6 +132,8 @@ def _run(request: RunRequest, watcher: Watcher) -> Ending:
         from gossamer.runs.corrected import refuse_corrected
 
         has_same_samples = refuse_corrected(resumed, request.experiment, request.overrides, request.place_options)
+    if resumed is not None and request.threads is None:
+        request = replace(request, threads=recorded_threads(read_info(resumed)))
     asked_engine = recorded_engine(resumed) if resumed is not None and request.engine == "auto" else request.engine
     job = prepare(request.experiment, request.overrides, watcher.warn, resumed, engine_at(request.on, asked_engine))
     for text in job.notes:
@@ -242,6 +252,8 @@ def _carry_over(job: Job, folder: Path, where: str, watcher: Watcher) -> None:
 
 
 def _note_rules(experiment: Experiment, engine: str, watcher: Watcher) -> None:
+    if note := draft_note(experiment.model):
+        watcher.say(note)
     programs = list(filter(None, (experiment.policy.program, experiment.schedule.program)))
     for program in programs:
         for first in program.obstacles[:1]:
@@ -280,12 +292,13 @@ def _add_references(job: Job, recorder: Recorder, threads: int | None, watcher: 
         return
     from gossamer.experiment.references import trained_with
 
-    watcher.say(f"the baselines use {training}, which did best on validation samples")
-    found = train_references(trained_with(job.experiment, training), threads=threads)
+    trained = trained_with(job.experiment, training)
+    watcher.say(f"the baselines use {training.describe(trained)}, which did best on validation samples")
+    found = train_references(trained, threads=threads)
     if note := missing_references(found):
         watcher.say(note)
     if not isinstance(found, str):
-        recorder.note_references(found)
+        recorder.note_references(found.scores)
 
 
 def _needs_no_round(folder: Path, experiment: Experiment, stop_at: float | None) -> bool:

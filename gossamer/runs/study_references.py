@@ -68,7 +68,7 @@ class _Finder:
         train = train_references if self.workers else partial(train_references, threads=None)
         for key, result in self._results(train, missing):
             self.notes.append(missing_references(result))
-            scores[key] = stored_references(result)
+            scores[key] = stored_references(result.scores)
             self.cache.save(key, scores[key])
         return [(trial, scores[key]) for trial, key in keyed if scores[key]]
 

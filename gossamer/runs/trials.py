@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, Final
 
 from gossamer.errors import RunError
 from gossamer.experiment import as_toml_line, dump, names_rules, split
@@ -29,6 +29,8 @@ from gossamer.runs.running import RunRequest, run_experiment
 from gossamer.runs.watching import Watcher
 from gossamer.util.files import write_changed
 from gossamer.util.whole_folder import entries
+
+TRIAL_THREADS: Final = 1
 
 
 def run_folder_of(path: Path, watcher: Watcher) -> Path:
@@ -85,7 +87,7 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
         )
     if (result := _result_file(recipe, out)) is None:
         raise RunError("is a trial without a result", str(folder), REPEAT)
-    crcs, extra = stored_columns(result)
+    crcs, extra, device = stored_columns(result)
     is_new = not is_run(folder)
     info = {} if is_new else read_info(folder)
     if is_new or (not info["finished"] and info.get("rounds", 0) <= len(crcs)):
@@ -93,6 +95,9 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
         if "callback" in recipe.tables.get("metrics", {}):
             request = replace(request, callback=_StoredColumns(extra))
         tables = _tables(recipe, out)
+        if device:  # The last bits of that engine depend on the device and the threads.
+            request = replace(request, engine="torch", threads=TRIAL_THREADS)
+            tables["train"]["device"] = device
         run = _simulate(tables, request, watcher, is_trusted)
         _keep_features(tables["data"], folder)
     else:
@@ -107,6 +112,8 @@ def open_trial(folder: Path, recipe: Recipe, watcher: Watcher, *, is_trusted: bo
     with suppress(OSError):  # It had a `.git`, or a file manager's files, before the run.
         folder.rmdir()
     fix = f"a file that it reads has changed, or this version corrects its result; {REPEAT}"
+    if device:
+        fix = f"open it on the machine and with the PyTorch that ran it; otherwise, {fix}"
     raise RunError(f"does not repeat the study's trial, since {difference}", str(folder), fix)
 
 

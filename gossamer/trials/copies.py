@@ -73,12 +73,14 @@ def _try_running(file: Path) -> None:
 
 
 def _draft_copies(experiment: Experiment) -> dict[Path, CodeCopy]:
-    """Return the copies of drafts and of an attack that an experiment carries, by their files."""
+    """Return the copies of drafts, of a module and of an attack that an experiment carries, by their files."""
     sections = [(one, tag) for name, tag in TAGS.items() if isinstance(one := getattr(experiment, name), OwnRules)]
     found = {split(getattr(one, tag))[0]: copy for one, tag in sections if (copy := one.code_copy) and copy.is_draft}
     faults = experiment.faults
     if faults.has_attack and faults.attack_code is not None:
         found[split(str(faults.attack))[0]] = faults.attack_code
+    if (module := experiment.model.module_code) is not None:
+        found[module.file] = module.code
     return found
 
 
@@ -148,7 +150,9 @@ def contents_since(readers: Mapping[str, str], begun_ns: int) -> tuple[tuple[str
 def copy_files(experiments: Iterable[Experiment], mirror: Path) -> None:
     """Copy the data and weights into a mirror, each file once. Raises RunError."""
     # Trials differ mostly in other options, and listing the traces of a fleet takes time.
-    distinct = {(one.data.files, one.data.sha256, *one.model.files.items()): one for one in experiments}.values()
+    distinct = {
+        (one.data.files, one.data.sha256, one.model.state, *one.model.files.items()): one for one in experiments
+    }.values()
     for path in dict.fromkeys(path for one in distinct for path in named_files(one)):
         copy = _place_of(path, mirror)
         # A trial reports a file that cannot be read. A path can have more `..` than folders.

@@ -24,6 +24,7 @@ from gossamer.experiment import (
 from gossamer.experiment._model import has_virtual_time
 from gossamer.experiment.defaults import defaults
 from gossamer.experiment.experiment_file import replaces_radio
+from gossamer.experiment.taken_weights import are_taken
 from gossamer.experiment.trained_scaling import TrainedScaling, scaling_files
 from gossamer.experiment.unstated import full_names
 from gossamer.results.recipes import Recipes
@@ -59,6 +60,12 @@ class Trial:
     tuned_case: str = ""  # the case of which it is a candidate, as long as no setting has been chosen
     objects: Mapping[str, str] = field(default_factory=dict)  # The labels of its values from Python, by option.
     mirror: Path | None = None  # While the study runs, this folder has the copies of its data and weights.
+    engine: str = "auto"
+
+    @property
+    def uses_torch(self) -> bool:
+        """Whether the engine torch runs it, whose bits differ from those of the exact engines."""
+        return self.engine == "torch" or self.experiment.model.needs_torch
 
     @property
     def on_copies(self) -> Experiment:
@@ -137,8 +144,8 @@ class Trial:
         }
         for name, key in class_keys(copies).items():
             values[name][TAGS[name]] = key
-        if self.experiment.model.weights is not None:  # Stored trials are named with this path.
-            values["model"]["weights"] = _GIVEN_HASH.sub(r"\1", self.experiment.model.weights)
+        if (path := self.experiment.model.weights) is not None:  # Stored trials are named with this path.
+            values["model"]["weights"] = "module" if are_taken(path) else _GIVEN_HASH.sub(r"\1", path)
         cycles = CYCLE_TABLES[self.experiment.time.cycle_table_number]
         text = hashlib.sha256(f"spec {self.experiment.spec_version}\n{as_toml(values)}".encode())
         if (weights := copies.model.weights) is not None:
@@ -153,6 +160,8 @@ class Trial:
                 text.update(b"reading 9" + cycles.read_bytes())
         if drains(self.experiment):  # the modelled energy decides when nodes leave
             text.update(STANDARD.read_bytes() + cycles.read_bytes())
+        if self.uses_torch:
+            text.update(f"torch {self.experiment.train.device}".encode())
         if self.place != "sim":  # what other places find must be their own, where it should be the same, too
             text.update(self.place.encode())
         if self.place == "emu" and self.experiment.has_virtual_clock:
@@ -295,7 +304,8 @@ def _drawn(path: Path, file: StudyFile, seed_key: str) -> Iterator[Trial]:
         options = {**whole, **one.options, seed_key: one.seed}
         overrides = tuple(f"{key}={as_toml_line(value)}" for key, value in options.items())
         trial = Trial(one.name, one.situation, one.seed, _NOT_LOADED, path.parent / source, overrides, case.place)
-        trial = replace(trial, objects=one.objects)
+        engine = (case.engine or file.study.engine) if case.place == "sim" else "auto"
+        trial = replace(trial, objects=one.objects, engine=engine)
         if one.setting:
             label = f"{one.name}, {options_line(one.setting)}"
             trial = replace(trial, case=label, setting=one.setting, tuned_case=one.name)

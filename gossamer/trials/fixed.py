@@ -39,6 +39,8 @@ def _held_fixed(trials: Sequence[Trial]) -> str:
             pairs = ((path, other.model.files.get(key, "")) for other in others for key, path in weights.items())
             if all(path == other or cmp(path, other, shallow=False) for path, other in pairs):
                 shared.append("the initial weights")
+    if first.model.state is not None and all(other.model.hash == first.model.hash for other in others):
+        shared.append("the initial weights")
     if first.data.partition == "nodes" and all(other.data.sha256 == first.data.sha256 for other in others):
         shared.append("the partition of the data")
     return " and ".join(shared)

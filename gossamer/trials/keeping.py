@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from gossamer.errors import RunError
-from gossamer.experiment import TAGS, Experiment, names_rules, split
+from gossamer.experiment import Experiment, names_rules, split
 from gossamer.experiment.kept_files import GIVEN, copy_small_files
 from gossamer.experiment.named_files import PATHS, with_files
 from gossamer.experiment.own_rules import CODE_KEYS, keep_files
@@ -87,7 +87,7 @@ class _Keeper:
 
     def _code(self, experiment: Experiment, name: str, file: Path) -> Path:
         section: Any = getattr(experiment, name)
-        key = (name, file, section.hash if name in TAGS else section.attack_hash)
+        key = (name, file, section.attack_hash if name == "faults" else section.hash)
         if key not in self._copies:
             with TemporaryDirectory(prefix="gossamer-") as scratch:
                 keep_files({name: section}, Path(scratch))

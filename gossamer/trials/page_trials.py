@@ -93,6 +93,7 @@ def _settings(trials: Sequence[Trial]) -> tuple[str, list[str]]:
     for trial in trials:
         own = [f"experiment={trial.source.name}"] if has_files else []
         own += [] if trial.place == "sim" else [f"place={trial.place}"]
+        own += [] if trial.engine == "auto" else [f"engine={trial.engine}"]
         own += (_short(text) for text in trial.overrides if not text.startswith("experiment.seed="))
         own += (options_line({key: label}) for key, label in trial.objects.items())
         texts.append(own)

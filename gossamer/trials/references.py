@@ -32,7 +32,7 @@ _CORRECTED_UP_TO: Final = 7  # No stored references are older than this correcti
 
 def reference_key(trial: Trial) -> str:
     """Name the references of a trial. Trials that differ only in how nodes share have the same ones."""
-    alone = replace(trial, experiment=without_sharing(trial.experiment), place="sim")
+    alone = replace(trial, experiment=without_sharing(trial.experiment), place="sim", engine="auto")
     corrections = corrections_since(_CORRECTED_UP_TO, Computed(alone.experiment, alone.place))
     corrected = "".join(f"-{correction.revision}" for correction in corrections)
     return f"{alone.digest}-{'local' if trial.is_local else 'common'}-{_REVISION}{corrected}"

@@ -74,6 +74,7 @@ class Outcome:
     # The files that a draft's methods read, which a digest cannot foresee: each with its reader, then with its SHA-256.
     readers: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     opened: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
+    device: str = field(default="", kw_only=True)  # Where the engine torch computed it. Other engines have none.
 
     @classmethod
     def of(
@@ -335,6 +336,7 @@ class Cache:
                 arrays |= {name: array for name in _OPTIONAL if (array := getattr(outcome, name)) is not None}
                 arrays |= {"noted": np.array(outcome.noted)} if outcome.noted else {}
                 arrays |= {"opened": np.array(outcome.opened)} if outcome.opened else {}
+                arrays |= {"device": np.array(outcome.device)} if outcome.device else {}
                 arrays |= {} if outcome.constant is None else {"constant": np.array(outcome.constant)}
                 arrays |= {} if outcome.guarantee is None else {"guarantee": np.array(outcome.guarantee)}
                 arrays |= outcome.usage.arrays() if outcome.usage else {}

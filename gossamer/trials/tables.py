@@ -14,6 +14,7 @@ from gossamer.experiment import NonNegative, Section, as_toml, explain, explain_
 from gossamer.util.settings import read_toml
 
 Name = Annotated[str, Field(min_length=1, max_length=64)]
+Engine = Literal["auto", "torch"]
 FLEET_FIGURES = ("accuracy", "found", "false_alarms_per_hour", "rmse")
 TRIALS_MAX = 20_000  # All are loaded and checked before the first one runs.
 SEEDS_MAX = 10_000
@@ -52,6 +53,8 @@ class Head(Section):
     """Add two baselines: centralized training on all nodes' samples, and nodes that share nothing. This
     takes up to two further runs per grid point and seed, and eight short ones that choose their settings. A study of a
     fleet has no baselines."""
+    engine: Engine = "auto"
+    """The simulator's engine for the trials on `sim`. `auto` takes `torch` only for a model or a loss that needs it."""
 
 
 class Case(Section):
@@ -63,6 +66,8 @@ class Case(Section):
     """An experiment file to use instead of `study.experiment`."""
     place: Literal["sim", "host", "emu"] = "sim"
     """The backend that runs the nodes, as with `gossamer run --on`."""
+    engine: Engine | None = None
+    """The simulator's engine, instead of `study.engine`."""
     set: dict[str, Any] = {}
     """Experiment options to override in this case. With `policy.name`, the case gets that policy's defaults instead of
     the experiment file's values, except for the options of the transport, such as `bits`."""
@@ -183,6 +188,11 @@ def _check(path: Path, file: StudyFile, lines: dict[tuple[str | int, ...], int])
             if name in names[:number]:
                 what = f"is '{name}', the name of another {kind}"
                 found.append(problem((kind, number, "name"), what, "give each its own name"))
+    for number, case in enumerate(file.case):
+        if case.engine == "torch" and case.place != "sim":
+            found.append(
+                problem(("case", number, "engine"), f"does not apply to the place '{case.place}'", "remove it")
+            )
     grids: list[tuple[tuple[str | int, ...], Mapping[str, Any]]] = [(("grid",), file.grid)]
     grids += [(("case", number, "grid"), case.grid) for number, case in enumerate(file.case)]
     for place, grid in grids:

@@ -95,6 +95,7 @@ def check(
             scaling=scaled.scaling,
             unclipped=scaled.unclipped,
             axes=raw.axes,
+            array_type=raw.array_type,
             is_log=tests.is_log,
             before_test=tests.validation,
             relation=tests.relation,

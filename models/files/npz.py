@@ -6,7 +6,7 @@ import io
 import math
 import zipfile
 import zlib
-from typing import Any, Final
+from typing import IO, Any, Final
 
 import numpy as np
 from numpy.lib import format as npy
@@ -65,9 +65,24 @@ def read_npz(content: bytes, data: DataSection, findings: Findings, labels: Labe
         target_axes=next((y.shape[1:] for y in targets.values()), ()),
         guessed=data.features is None,
         axes=axes,
+        array_type=_array_type(content, feature),
         names=_column_names(content, feature, x.shape[1], findings),
         aside={data.specimen: np.unique(arrays["specimen"], return_inverse=True)[1] + 1} if data.specimen else {},
     )
+
+
+def _array_type(content: bytes, name: str) -> str:
+    """Return the type with which an array that has been read was written."""
+    with zipfile.ZipFile(io.BytesIO(content)).open(f"{name}.npy") as stream:
+        return _header(stream)[2].name
+
+
+def _header(stream: IO[bytes]) -> tuple[tuple[int, ...], bool, np.dtype[Any]]:
+    """Read an array's shape, whether it is stored by columns, and its type. Raises ValueError."""
+    version = npy.read_magic(stream)
+    if version not in ((1, 0), (2, 0)):
+        raise ValueError(f"format {version[0]}.{version[1]} is not known")
+    return (npy.read_array_header_1_0 if version == (1, 0) else npy.read_array_header_2_0)(stream)
 
 
 def _column_names(content: bytes, feature: str, width: int, findings: Findings) -> list[str]:
@@ -119,11 +134,7 @@ def _arrays(content: bytes, wanted: dict[str, str], findings: Findings) -> dict[
 def _array(archive: zipfile.ZipFile, name: str, findings: Findings, *, is_features: bool) -> NDArray[Any]:
     """Read one array in pieces, after its header has shown that it fits. Raises: UnreadableError, MemoryError."""
     with archive.open(name) as stream:
-        version = npy.read_magic(stream)
-        if version not in ((1, 0), (2, 0)):
-            raise ValueError(f"format {version[0]}.{version[1]} is not known")
-        read_header = npy.read_array_header_1_0 if version == (1, 0) else npy.read_array_header_2_0
-        shape, by_columns, kind = read_header(stream)
+        shape, by_columns, kind = _header(stream)
         if kind.hasobject:
             raise ValueError("it holds Python objects; allowed numbers or words")
         count, rest = math.prod(shape), archive.getinfo(name).file_size - stream.tell()

@@ -72,6 +72,7 @@ class Raw:
     nested: bool = False  # features are pixels or elements of lists, not columns of their own
     target_axes: tuple[int, ...] = ()  # of one sample's targets, before they were flattened
     axes: tuple[int, ...] = ()  # of one sample's features, likewise
+    array_type: str = ""  # The name of the features' type, if they came as an array.
     class_names: tuple[str, ...] = ()  # in order, if the labels had one column per class
     files: NDArray[np.int64] | None = None  # [n]: the number of each row's file, if there are several
     lines: Sequence[int] = ()  # [n]: where each row is in its file, if the format has lines

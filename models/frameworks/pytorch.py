@@ -89,6 +89,19 @@ def take(
     return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
 
 
+def take_for(
+    model: Any, sample: Sequence[int] | None, declared: Sequence[int] | None, task: str, batch_norm: NormMode
+) -> Taken:
+    """Take over a module whose input is `declared` as [height, width, channels], or else is that of a `sample`."""
+    if declared is None:
+        assert sample is not None
+        return take(model, sample, task, may_rearrange=True, batch_norm=batch_norm)
+    height, width, channels = declared
+    is_signal = sample is not None and (1, *sample) == (height, channels, width)
+    shape = (channels, width) if is_signal else (channels, height, width)
+    return take(model, shape, task, may_rearrange=is_signal, batch_norm=batch_norm)
+
+
 def _computed_layers(model: Any) -> str:
     """Name the layers whose weight is no parameter, because a hook computes it before each call."""
     return ", ".join(repr(name) for name, part in model.named_modules() if hasattr(vars(part).get("weight"), "detach"))

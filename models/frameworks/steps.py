@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -169,6 +170,19 @@ class Taken:
         if self.channels_first and x.ndim == 4:
             x = x.transpose(0, 2, 3, 1)
         return x if self.order is None else x.reshape(len(x), -1)[:, self.order]
+
+    def positions(self, sample: Sequence[int]) -> NDArray[np.int64]:
+        """Return, for each number that nodes read, its position in a sample of this shape."""
+        return self.arranged(np.arange(np.prod(sample, dtype=int)).reshape(1, *sample)).ravel()
+
+    def npy(self) -> bytes:
+        """Return the content of the file for `model.weights`."""
+        np.save(content := io.BytesIO(), self.weights, allow_pickle=False)
+        return content.getvalue()
+
+    def options(self) -> dict[str, Any]:
+        """Return the options of [model], except `weights`."""
+        return {"input": list(self.input), "layers": self.layers()}
 
     def layers(self) -> list[dict[str, Any]]:
         """Return the tables of `model.layers`."""

@@ -11,16 +11,30 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor, nn
 
-from gossamer.errors import RunError
+from gossamer.errors import ExperimentError, RunError
 from gossamer.experiment._sections import ModelSection
+from gossamer.experiment.box_files import BOX_FORMATS
+from gossamer.experiment.data import DataSection
 from gossamer.experiment.module_layout import ModuleLayout
+from gossamer.models.axes import in_model_order
+from gossamer.models.data import load
 from gossamer.models.dataset import Dataset
+from gossamer.models.files import Purpose, read
 from gossamer.models.modules.probing import Probe, held_layers, probe
+from gossamer.models.scaling import row_blocks
+from gossamer.spec.constants import ELEMENTS_MAX
+from gossamer.spec.tasks import TaskDefinition
 from gossamer.util.seeding import seeded
 from gossamer.util.user_code import authors_traceback
 
 PROBED_SAMPLES: Final = 4
 _EXACT_BELOW: Final = 2**24  # Nodes hold samples as float32.
+# The type in which a module gets an array of each type. PyTorch can do little with the wider unsigned ones.
+_MODULE_TYPES: Final = {
+    **{name: name for name in ("int64", "int32", "int16", "int8", "uint8", "bool")},
+    **dict.fromkeys(("uint16", "uint32", "uint64"), "int64"),
+    **dict.fromkeys(("float16", "float32", "float64"), "float32"),
+}
 
 
 @dataclass(frozen=True)
@@ -39,12 +53,44 @@ class Form:
         return rows.reshape(*outer, *self.shape).to(getattr(torch, self.dtype)).contiguous()
 
 
-def describe(modules: Sequence[nn.Module], model: ModelSection, dataset: Dataset, has_classes: bool) -> ModuleLayout:
+@dataclass(frozen=True)
+class Samples:
+    """An experiment's samples before their scaling."""
+
+    dataset: Dataset
+    dtype: str | None  # of their array, if a module should get them in it
+
+    @property
+    def axes(self) -> tuple[int, ...]:
+        """The shape of one."""
+        axes, width = self.dataset.axes, self.dataset.x.shape[1]
+        return tuple(map(int, axes)) if axes and np.prod(axes) == width else (width,)
+
+
+def read_samples(data: DataSection, seed: int, task: type[TaskDefinition]) -> Samples | None:
+    """Read the data, unless that takes a model. Raises ExperimentError."""
+    if data.set is not None:
+        return Samples(load(data.set), None)
+    if data.kind in (*BOX_FORMATS, "fleet"):
+        return None
+    outputs = len(data.label) if isinstance(data.label, tuple) else 1
+    stand_in = task(1, (1, 1, outputs), tuple(map(float, task.options.values())))
+    unscaled, purpose = data.model_copy(update={"scaling": "none"}), Purpose.of_experiment(data, seed)
+    dataset, problems = read(unscaled, task=stand_in, purpose=purpose, features_max=ELEMENTS_MAX)
+    if dataset is None:
+        raise ExperimentError(problems)
+    own = _MODULE_TYPES.get(dataset.array_type)
+    is_kept = data.scaling == "none" or (data.scaling == "auto" and own != "uint8")  # Those bytes are an image's.
+    return Samples(dataset, own if is_kept else None)
+
+
+def describe(modules: Sequence[nn.Module], model: ModelSection, samples: Samples, has_classes: bool) -> ModuleLayout:
     """Return the layout of a module, or of one for each node. Raises RunError."""
+    dataset = in_model_order(model, samples.dataset)
     rows = dataset.x[:PROBED_SAMPLES] * np.float32(dataset.feature_scale) + np.float32(dataset.feature_offset)
     hooks = model.rule_hooks or ()
     distinct = list({id(module): module for module in modules}.values())
-    form = _form(distinct[0], model, dataset, rows, is_lenient="predict" in hooks)
+    form = _form(distinct[0], model, samples, rows, is_lenient="predict" in hooks)
     probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct}
     layers = [held_layers(module, probes[id(module)]) for module in modules]
     if len(set(layers)) > 1:
@@ -74,30 +120,49 @@ def probed(module: nn.Module, form: Form, rows: NDArray[Any], *, is_lenient: boo
         raise RunError(f"{what}\n{authors_traceback(error)}", "model.module") from error
 
 
-def _form(module: nn.Module, model: ModelSection, dataset: Dataset, rows: NDArray[Any], *, is_lenient: bool) -> Form:
-    """Return the first form that the module takes: the data's own type comes first, then float32, then int64."""
-    width = dataset.x.shape[1]
-    axes = tuple(map(int, dataset.axes)) if dataset.axes and np.prod(dataset.axes) == width else (width,)
+def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArray[Any], *, is_lenient: bool) -> Form:
+    """Return the first form that the module takes. Raises RunError."""
+    dataset, axes = samples.dataset, samples.axes
     shapes = [(axes, False)]
     if model.input is not None:
         height, columns, channels = model.input
-        if height * columns * channels != width:
+        if height * columns * channels != (width := dataset.x.shape[1]):
             what = f"has {height * columns * channels} numbers, but a sample of {dataset.name} has {width}"
             raise RunError(what, "model.input", "correct it, or remove it")
         firsts = [(channels, height, columns), *[(channels, columns)] * (height == 1)]
-        shapes = shapes if axes in firsts else [*((shape, True) for shape in firsts), *shapes]
-    is_whole = dataset.feature_scale == 1 and bool((rows == np.floor(rows)).all())
-    dtypes = dict.fromkeys([*filter(None, [model.dtype]), "float32", *["int64"] * is_whole])
+        if model.axes is not None or axes not in firsts:
+            shapes = [*((shape, True) for shape in firsts), (axes if model.axes is None else model.input, False)]
+    dtypes = _dtypes(module, model, samples)
     forms = [Form(shape, dtype, is_last) for shape, is_last in shapes for dtype in dtypes]
     form = next((one for one in forms if probed(module, one, rows, is_lenient=True).changed is not None), None)
-    form = form or forms[0 if is_lenient or _has_embedding(module) else list(dtypes).index("float32")]
+    likeliest = "int64" if has_embedding(module) else dtypes[0] if is_lenient else "float32"
+    form = form or next((one for one in forms if one.dtype == likeliest), forms[0])
     if "int" in form.dtype and max(-float(dataset.x.min()), float(dataset.x.max())) >= _EXACT_BELOW:
         what = f"has whole numbers of {_EXACT_BELOW:,} or more, which nodes cannot hold exactly"
         raise RunError(what, dataset.name, "number the tokens from 0")
     return form
 
 
-def _has_embedding(module: nn.Module) -> bool:
+def _dtypes(module: nn.Module, model: ModelSection, samples: Samples) -> list[str]:
+    """List the types to try, all of which hold the samples exactly. Raises RunError if `model.dtype` does not."""
+    x, is_unscaled = samples.dataset.x, (samples.dataset.feature_scale, samples.dataset.feature_offset) == (1, 0)
+
+    def holds(dtype: str) -> bool:
+        with np.errstate(invalid="ignore"):
+            return dtype == "float32" or (
+                is_unscaled and all((x[at].astype(dtype) == x[at]).all() for at in row_blocks(x))
+            )
+
+    if model.dtype is None:
+        names = samples.dtype, "int64" if has_embedding(module) else None, "float32", "int64"
+        return list(filter(holds, dict.fromkeys(filter(None, names))))
+    if not holds(model.dtype):
+        raise RunError(f"is {model.dtype}, which cannot hold the samples of {samples.dataset.name}", "model.dtype")
+    return [model.dtype]
+
+
+def has_embedding(module: nn.Module) -> bool:
+    """Tell whether a module looks tokens up."""
     return any(isinstance(part, nn.Embedding | nn.EmbeddingBag) for part in module.modules())
 
 

@@ -72,6 +72,11 @@ class Learner:
         return any(one.probe.has_state for one in self._architectures)
 
     @property
+    def is_mixed(self) -> bool:
+        """Whether the nodes' modules differ in more than their weights."""
+        return len(set(self._architectures)) > 1
+
+    @property
     def has_run(self) -> bool:
         """Whether a simulation has left the state of its nodes here."""
         return self.hooks is not None
@@ -138,7 +143,7 @@ class Learner:
         return instance
 
     def _architecture(self, node: int | None) -> Architecture:
-        if node is None and len(set(self._architectures)) > 1:
+        if node is None and self.is_mixed:
             raise ValueError("nodes have different modules, so say with `node` whose weights these are")
         return self._architectures[node or 0]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -66,6 +66,11 @@ class ModuleCode:
             _LAST[self.digest, seed] = modules, opened, state_of(opened)
         return modules
 
+    def with_opened(self, seed: int) -> ModuleCode:
+        """Return the copy with the user's other files that building the modules reads. Raises RunError."""
+        self.modules(seed)
+        return replace(self, code=self.code.with_opened(_LAST[self.digest, seed][1], self.file))
+
 
 def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
     import torch
@@ -81,7 +86,7 @@ def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
             raise RunError(f"defines no {code.name!r}", str(code.file), "name a module, its class, or a function")
         return names[code.name]
 
-    with reporting_errors(where), code.code.imported(), noting_files() as opened:
+    with reporting_errors(where), code.code.imported(anew=True), noting_files() as opened:
         found = build(call_with_seed(named, seed))  # A module at the top of the file draws its weights, too.
         modules = list(map(build, found)) if isinstance(found, list | tuple) else [found]
     if wrong := [one for one in modules or [found] if not isinstance(one, torch.nn.Module)]:

@@ -33,7 +33,6 @@ PACKAGES = {
     "gossamer.api": "IPython numpy pydantic",
     "gossamer.api.datasets": "numpy",
     "gossamer.api.export": "numpy",
-    "gossamer.api.given_outputs": "numpy",
     "gossamer.api.models": "",
     "gossamer.api.study": "matplotlib",
     "gossamer.exporting": "numpy",

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gossamer.cli.options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, Workers, WorkersEngine
+from gossamer.cli.options import PARTED_EXIT, Commands, Jobs, Json, RayAddress, WorkersEngine
 
 app = typer.Typer(
     cls=Commands, name="models", help="Work with bundled, speech and ESPHome models.", rich_markup_mode=None
@@ -167,7 +167,7 @@ def fit(
         bool, typer.Option("--together", help="With --boards: train the models jointly, and add their logits.")
     ] = False,
     jobs: Jobs = None,
-    engine: WorkersEngine = Workers.LOCAL,
+    engine: WorkersEngine = "local",
     ray_address: RayAddress = None,
     json_: Json = False,
 ) -> None:
@@ -180,5 +180,5 @@ def fit(
     from gossamer.fitting.run import FitRequest
 
     limits = ram, flash, ms
-    where = jobs, engine.value, ray_address
+    where = jobs, engine, ray_address
     run_fit(FitRequest(source, out, *limits, tuple(overrides or ()), seed, effort, boards, together, *where), json_)

@@ -28,7 +28,6 @@ from gossamer.cli.options import (
     RayAddress,
     Seeds,
     Tracked,
-    Workers,
     WorkersEngine,
 )
 
@@ -175,7 +174,7 @@ def study(
     out: StudyOut = None,
     cache: StudyCache = None,
     jobs: Jobs = None,
-    engine: WorkersEngine = Workers.LOCAL,
+    engine: WorkersEngine = "local",
     ray_address: RayAddress = None,
     track: Tracked = None,
     json_: Json = False,
@@ -214,8 +213,8 @@ def study(
     from gossamer.runs.engines import check_engine
     from gossamer.runs.judging.thresholds import Thresholds
 
-    check_engine(engine.value, jobs, ray_address)
-    request = StudyRequest(study, out, cache, jobs, engine.value, ray_address, track, live, figures)
+    check_engine(engine, jobs, ray_address)
+    request = StudyRequest(study, out, cache, jobs, engine, ray_address, track, live, figures)
     thresholds = Thresholds(
         min_accuracy=min_accuracy,
         target=target,

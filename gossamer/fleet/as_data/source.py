@@ -67,4 +67,4 @@ def _in_model_order(experiment: Experiment, dataset: Dataset) -> Dataset:
     if not reads_by_reading(layer_options(experiment.values()["model"]), dict(front)):
         return dataset
     order = np.arange(front.features).reshape(front.channels, front.window).T.ravel()
-    return replace(dataset, x=np.ascontiguousarray(dataset.x[:, order]), board_order=tuple(order.tolist()))
+    return replace(dataset, x=np.ascontiguousarray(dataset.x[:, order]), order=tuple(order.tolist()))

@@ -121,7 +121,11 @@ def _misplaced(file: StudyFile) -> Iterator[tuple[tuple[str | int, ...], str]]:
         yield ("study", "target"), "remove it; --min-accuracy checks the final scores"
     if file.study.rank_by not in (None, *FLEET_FIGURES):
         yield ("study", "rank_by"), f"choose one of {', '.join(FLEET_FIGURES)}"
+    if file.study.engine != "auto":
+        yield ("study", "engine"), "remove it"
     for number, case in enumerate(file.case):
+        if case.engine is not None:
+            yield ("case", number, "engine"), "remove it"
         if case.grid:
             yield ("case", number, "grid"), "make a case of each setting"
         if case.place != "sim":

@@ -37,6 +37,7 @@ class Declarations:
     role: str
     usage: Usage
     text: ClassText
+    called: tuple[str, ...] = tuple(ENTRIES)  # The methods that nodes call if the class has them.
 
     @cached_property
     def fields(self) -> dict[str, Declared]:
@@ -50,7 +51,7 @@ class Declarations:
         """The methods that the node calls."""
         helpers = YIELDING & {*self.usage.called_by_others, *(() if self.role == "policy" else ["merge"])}
         defined = {name for name in ENTRIES if callable(getattr(self.cls, name, None))} | self.usage.assigned.keys()
-        return tuple(name for name in ENTRIES if name in defined and name not in helpers)
+        return tuple(name for name in self.called if name in defined and name not in helpers)
 
     def line_of(self, name: str) -> str:
         """Return the file and the line at which a member begins."""

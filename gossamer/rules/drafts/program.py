@@ -124,6 +124,15 @@ class Draft(Program):
         fresh._gaps = set()
         return fresh
 
+    def alone(self) -> Self:
+        """Return the class without its part in sharing: nodes call only `__init__`, `begin_round` and the hooks."""
+        quiet = self.anew()
+        quiet.declared, quiet.entries = replace(self.declared, called=("begin_round",)), frozenset({"begin_round"})
+        quiet.needs = needs_of(self.uses, quiet.entries, False)
+        quiet.asks = quiet.sends_arrays = False
+        vars(quiet).pop("_blamed", None)
+        return quiet
+
     @cached_property
     def _class(self) -> type[Rules]:
         assert self.path is not None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -10,6 +11,7 @@ import numpy as np
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
+from gossamer.experiment.module_section import module_imports
 from gossamer.experiment.references import Training, in_one_place, trained_with, without_sharing
 from gossamer.job import Job
 from gossamer.runs.metrics.references import SHARD_MAX, one_node_job
@@ -27,6 +29,7 @@ _STEPS_MAX: Final = 4000  # A candidate takes at most so many steps, in at most 
 _ROUNDS_MAX: Final = 20
 _VALIDATION: Final = 0.2
 _VALIDATED_MAX: Final = 2000
+_USELESS: Final = -math.inf, -math.inf
 
 
 def choose_training(experiment: Experiment) -> Training | str:
@@ -38,17 +41,21 @@ def choose_training(experiment: Experiment) -> Training | str:
     from gossamer.preparing import job_of
 
     try:
-        alone = without_sharing(trained_with(experiment, CANDIDATES[0]))
-        dealt = deal(alone)
-        job, pooled = job_of(alone, dealt), _with_validation(dealt, alone.experiment.seed)
-        merits = {training: _merit(job, pooled, training) for training in CANDIDATES}
-        best = max(merits, key=merits.__getitem__)
-        for decay in _DECAYS:
-            decayed = replace(best, weight_decay=decay)
-            merits[decayed] = _merit(job, pooled, decayed)
+        with module_imports(experiment.model):
+            alone = without_sharing(trained_with(experiment, CANDIDATES[0]))
+            dealt = deal(alone)
+            job, pooled = job_of(alone, dealt), _with_validation(dealt, alone.experiment.seed)
+            merits = {training: _merit(job, pooled, training) for training in CANDIDATES}
+            best = max(merits, key=merits.__getitem__)
+            for decay in _DECAYS:
+                decayed = replace(best, weight_decay=decay)
+                merits[decayed] = _merit(job, pooled, decayed)
     except GossamerError as error:
         return str(error)
-    return max(merits, key=merits.__getitem__)
+    best = max(merits, key=merits.__getitem__)
+    if merits[best] == _USELESS and (program := alone.policy.program) is not None:
+        return f"without messages, the `loss` and `predict` of {program.name} give one answer for all samples, or none"
+    return best
 
 
 def _with_validation(dealt: Dealt, seed: int) -> Dealt:
@@ -70,7 +77,12 @@ def _merit(job: Job, pooled: Dealt, training: Training) -> tuple[float, float]:
     shorter = job.experiment.model_copy(update={"experiment": head.model_copy(update={"rounds": rounds})})
     candidate = one_node_job(job, in_one_place(trained_with(shorter, training), math.ceil(steps / rounds)), pooled)
     inference = Inference(candidate)
-    loss, score = inference.evaluate(*inference.test, final_weights(candidate, threads=1)[:, 0])
+    weights = final_weights(candidate, threads=1)[:, 0]
+    loss, score = inference.evaluate(*inference.test, weights, 0)
+    if job.experiment.policy.program is not None:  # Its `predict` may need messages, or rule classes out with -inf.
+        if len(np.unique(inference.predict_test(weights, 0), axis=0)) == 1:
+            return _USELESS
+        loss = loss if math.isfinite(loss) else sys.float_info.max
     if not (math.isfinite(loss) and math.isfinite(score)):
-        return -math.inf, -math.inf
+        return _USELESS
     return float(job.task.metric.merit(score)), -float(loss)

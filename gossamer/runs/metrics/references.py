@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from gossamer.errors import GossamerError
 from gossamer.experiment import Experiment
+from gossamer.experiment.module_section import module_imports
 from gossamer.experiment.references import in_one_place, without_sharing
 from gossamer.experiment.trained_scaling import SUFFIX, TrainedScaling
 from gossamer.job import Job
@@ -26,45 +27,54 @@ if TYPE_CHECKING:
 SHARD_MAX: Final = 65535  # SPEC.md 4.1
 
 
+class Trained(NamedTuple):
+    """The scores `constant`, `alone` and `pooled`, as far as they exist, and why the last does not."""
+
+    scores: dict[str, float]
+    why_not_pooled: str
+
+
 def train_references(
     experiment: Experiment,
     is_local: bool = False,
     threads: int | None = 1,
     engine: str | None = None,
-) -> dict[str, float] | str:
-    """Return the scores `constant`, `alone` and `pooled`, or the message of an error. It may run in a worker.
+) -> Trained | str:
+    """Return the scores, or the message of an error. It may run in a worker.
 
-    With `is_local`, they are means over the nodes' own test samples. There is no pooled score if the union of the
-    samples is too large for one node.
+    With `is_local`, they are means over the nodes' own test samples.
     """
     from gossamer.models.prepare import deal
     from gossamer.preparing import job_of
 
+    why = f"it overflowed or needs more than {SHARD_MAX:,} samples"
     try:
-        alone = without_sharing(experiment)
-        dealt = deal(alone)
-        job = job_of(alone, dealt)
-        weights = final_weights(job, threads, engine)
-        score = local_scores if is_local else common_scores
-        learners = [node for node, shard in enumerate(dealt.shards) if len(shard)]
-        found = {
-            "constant": _constant(job, is_local),
-            "alone": _mean(score(job, {node: weights[:, node] for node in learners}, engine).values()),
-        }
-        if (pooled := _pooled_job(job, dealt)) is not None:
-            found["pooled"] = _pooled_score(job, pooled, is_local, engine)
+        with module_imports(experiment.model):
+            alone = without_sharing(experiment)
+            dealt = deal(alone)
+            job = job_of(alone, dealt)
+            weights = final_weights(job, threads, engine)
+            score = local_scores if is_local else common_scores
+            learners = [node for node, shard in enumerate(dealt.shards) if len(shard)]
+            found = {
+                "constant": _constant(job, is_local),
+                "alone": _mean(score(job, {node: weights[:, node] for node in learners}, engine).values()),
+            }
+            if alone.model.needs_torch and job.learner.is_mixed:
+                why = "the nodes have different architectures"
+            elif (pooled := _pooled_job(job, dealt)) is not None:
+                found["pooled"] = _pooled_score(job, pooled, is_local, engine)
     except GossamerError as error:
         return str(error)
-    return {name: value for name, value in found.items() if value is not None and np.isfinite(value)}
+    scores = {name: value for name, value in found.items() if value is not None and np.isfinite(value)}
+    return Trained(scores, "" if "pooled" in scores else why)
 
 
-def missing_references(found: Mapping[str, float] | str) -> str:
+def missing_references(found: Trained | str) -> str:
     """Say why a result of `train_references` lacks a reference; nothing if it lacks none."""
     if isinstance(found, str):
         return f"note: the baselines could not be trained: {found}"
-    if "pooled" not in found:
-        return f"note: there is no pooled baseline, because it overflowed or needs more than {SHARD_MAX:,} samples"
-    return ""
+    return found.why_not_pooled and f"note: there is no pooled baseline, because {found.why_not_pooled}"
 
 
 def _constant(job: Job, is_local: bool) -> float | None:
@@ -96,11 +106,13 @@ def one_node_job(job: Job, experiment: Experiment, dealt: Dealt) -> Job:
 
 
 def _pooled_score(job: Job, pooled: Job, is_local: bool, engine: str | None) -> float | None:
+    from gossamer.models.inference import Inference
+
     weights: F32 = final_weights(pooled, threads=1, engine=engine)[:, 0]
     if not is_local:
         return common_scores(pooled, {0: weights}, engine)[0]
-    with_tests = replace(pooled, local_tests=job.local_tests)
-    return _mean(local_scores(with_tests, dict.fromkeys(range(len(job.shards)), weights), engine).values())
+    inference = Inference(pooled, engine)
+    return _mean(inference.evaluate(inference.as_seen(x), y, weights, 0)[1] for x, y in job.local_tests() if len(y))
 
 
 def _mean(scores: Iterable[float]) -> float | None:

@@ -5,22 +5,17 @@ A model does not say so, but its answers do. A new model, and one that was train
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer.errors import ExperimentError
-from gossamer.experiment import as_toml_line, load_experiment
+from gossamer.experiment import Experiment
 from gossamer.experiment.trained_scaling import TrainedScaling
 from gossamer.job import Job
 from gossamer.models.first_weights import looks_new, probing_samples, pytorch_limit
 from gossamer.models.inference import Inference
-from gossamer.models.prepare import deal
 from gossamer.models.rescaling import is_scaled, unscaled_targets
-from gossamer.preparing import job_of
 from gossamer.spec.constants import Task
 from gossamer.spec.nn import F32, Model
 from gossamer.util.interface import Interface
@@ -29,31 +24,16 @@ _BIASES_LEAST: Final = 8
 _CLEARLY: Final = 0.8  # An error is clearly smaller if it is below this share of another.
 _BY_FAR: Final = 0.5
 _BEYOND_CHANCE: Final = 0.25  # A new classifier can halve the errors of a constant answer by luck.
-# A study's experiment may leave these options to its cases. They do not change a model's answers.
-_REQUIRED: Final[dict[str, dict[str, Any]]] = {
-    "experiment": {"nodes": 1, "rounds": 1},
-    "train": {"batch": 1, "lr": 0.1, "local_steps": 1},
-    "policy": {"name": "local"},
-    "topology": {"kind": "full"},
-}
 
 
-def scaling_of_model(path: Path, sections: Mapping[str, Mapping[str, Any]], overrides: Sequence[str]) -> TrainedScaling:
-    """Return the scaling of the model whose weights an experiment starts from, as far as it differs from the data's."""
-    stand_ins = [
-        f"{name}.{key}={as_toml_line(value)}"
-        for name, options in _REQUIRED.items()
-        for key, value in options.items()
-        if key not in sections.get(name, {}) and not (key == "local_steps" and "local_epochs" in sections.get(name, {}))
-    ]
-    try:
-        experiment = load_experiment(path, [*stand_ins, *overrides])
-        if experiment.data.scaling == "none" and experiment.network.task is not Task.REGRESSION:
-            return TrainedScaling()
-        job = job_of(experiment, deal(experiment))
-    except ExperimentError:
-        return TrainedScaling()  # Running the experiment reports this, with whatever else is wrong.
-    if experiment.model.node_weights is not None or job.interface().board_scaling is not None:
+def may_scale(experiment: Experiment) -> bool:
+    """Tell whether nodes may scale an experiment's samples or targets."""
+    return experiment.data.scaling != "none" or experiment.network.task is Task.REGRESSION
+
+
+def scaling_of_model(job: Job) -> TrainedScaling:
+    """Return the scaling of the model whose weights a job starts from, as far as it differs from the data's."""
+    if job.experiment.model.node_weights is not None or job.interface().board_scaling is not None:
         return TrainedScaling()
     with np.errstate(all="ignore"):
         return _Answers(job).scaling()

@@ -6,17 +6,15 @@ Such labels are numbered alphabetically unless `data.classes` orders them, but a
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossamer import preparing
 from gossamer.errors import ExperimentError, Problem
-from gossamer.experiment import as_toml_line, load_experiment
+from gossamer.experiment import as_toml_line
+from gossamer.job import Job
 from gossamer.models.first_weights import looks_new
 from gossamer.models.inference import Inference
 from gossamer.spec.constants import Task
@@ -40,12 +38,8 @@ class Naming:
     warning: str | None = None
 
 
-def name_outputs(path: Path, overrides: Sequence[str]) -> Naming:
-    """Match an experiment's classes to its model's outputs. Raises ExperimentError if a trained model leaves doubt."""
-    try:
-        job = preparing.prepare(load_experiment(path, overrides))
-    except ExperimentError:
-        return Naming()  # Running the experiment reports this, with whatever else is wrong.
+def name_outputs(job: Job) -> Naming:
+    """Match a job's classes to its model's outputs. Raises ExperimentError if a trained model leaves doubt."""
     names, network = job.interface().classes, job.experiment.network
     if network.task is not Task.CLASSIFICATION or all(re.fullmatch(r"[+-]?[0-9.]+", name) for name in names):
         return Naming()
