@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from gossamer.api.given import Given, as_files, from_here, overrides, written
+from gossamer.api.objects import for_seed
 from gossamer.api.spelling import python_spelling
 from gossamer.api.watch import choose
 from gossamer.util.table import Table
@@ -91,6 +92,7 @@ def fit(
     """
     from gossamer.fitting.run import FitRequest, fit_model, tune_fleet
 
+    source = for_seed(source, seed) if isinstance(source, Mapping) else source
     files = as_files({"data": dict(zip("xy", source, strict=False))} if isinstance(source, tuple) else source)
     ram, flash = (None if limit is None else str(limit) for limit in (ram, flash))
     with nullcontext((files.file, None)) if files.file else written(files) as (path, _):

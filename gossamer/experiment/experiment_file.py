@@ -222,8 +222,9 @@ class _Loader(OtherLoader):
                 for finding in wrong:
                     self._note(*finding)
             sections = sections | {"faults": faults}
-        may_run = self._may_run("model") and not self._problems
-        sections, wrong = complete_module(sections, self._path.parent, may_run)
+        wrong = []
+        if not self._problems:
+            sections, wrong = complete_module(sections, self._path.parent, self._may_run("model"))
         if isinstance(model := sections.get("model"), ModelSection) and (model.layout or model.outcome.is_taken):
             wrong += check(sections)  # Most checks need the layers.
         for finding in wrong:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from gossamer.errors import ExperimentError, GossamerError, Problem, RunError
+from gossamer.errors import ExperimentError, GossamerError, RunError
 from gossamer.experiment._explain import Finding
 from gossamer.experiment._load import MODULE_OPTIONS, frozen_tables
 from gossamer.experiment._model import Experiment
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 KEY: Final = ("model", "module")
 _HASH_DIGITS: Final = 16
+_RECORDED: Final = "it was recorded as a draft"
 # A run loads its experiment several times, and a study once for each trial.
 _EXAMINED: Final[dict[tuple[Any, ...], Translation | _Draft]] = {}
 _TRAINED: Final[dict[str, tuple[TrainedScaling, Naming]]] = {}
@@ -101,7 +102,7 @@ def _examine(
     modules: Sequence[nn.Module], model: ModelSection, data: DataSection, head: ExperimentSection, task_name: str
 ) -> Translation | _Draft:
     """Translate a module, or else describe it. One that was recorded as a draft stays one. Raises GossamerError."""
-    from gossamer.models.modules.describing import describe, has_embedding, read_samples
+    from gossamer.models.modules.describing import describe, read_samples, takes_tokens
     from gossamer.models.modules.translating import translate
 
     task = task_of(Task[task_name.upper()])
@@ -110,19 +111,18 @@ def _examine(
         raise RunError(
             f"is missing, and {data.called} does not tell it", "model.input", "add [height, width, channels]"
         )
-    obstacle = "it was recorded as a draft"
+    obstacle = _RECORDED
     try:
         if model.hash is None:
             return translate(modules, model, samples.axes if samples and model.axes is None else None, task_name)
     except GossamerError as error:
         if model.batch_norm is not None or samples is None:
             raise
-        first = error.problems[0] if isinstance(error, ExperimentError) else Problem("", "", error.what)
-        obstacle = str(replace(first, mend=None))
+        obstacle = (error.problems[0] if isinstance(error, ExperimentError) else error).what
     if samples is None:
         raise RunError(f"cannot be trained on {data.called}, because {obstacle}", "model.module", "remove model.hash")
     layout = describe(modules, model, samples, task.has_classes)
-    return _Draft(layout, obstacle, "float" not in layout.dtype or any(map(has_embedding, modules)))
+    return _Draft(layout, obstacle, takes_tokens(modules[0], layout, samples.rows(model)))
 
 
 def _for_tokens(data: DataSection) -> DataSection:
@@ -178,7 +178,7 @@ def draft_note(model: ModelSection) -> str:
     """Say why the engine torch runs a module; nothing if there is none."""
     if model.module is None:
         return ""
-    why = model.outcome.obstacle or "it was recorded as a draft"
+    why = model.outcome.obstacle or _RECORDED
     return f"note: the model runs in PyTorch ({why}); `gossamer experiment check` says more"
 
 

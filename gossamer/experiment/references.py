@@ -8,7 +8,6 @@ from typing import Literal
 from gossamer.experiment._model import Experiment
 from gossamer.experiment._sections import RulesSchedule, ScheduleSection, TrainSection
 from gossamer.experiment.module_section import with_rule_hooks
-from gossamer.experiment.own_rules import OwnRules
 from gossamer.experiment.policies import LocalPolicy, PolicySection, RulesPolicy
 from gossamer.experiment.topologies import RingTopology
 from gossamer.experiment.unstated import FORMER_MAX_NORM
@@ -31,7 +30,7 @@ class Training:
 
 def _defines_task(section: PolicySection | ScheduleSection | RulesSchedule) -> bool:
     """Tell whether a section's class has `loss` or `predict`. Without them, the model may not learn its task at all."""
-    return isinstance(section, OwnRules) and not section.program.hooks.isdisjoint(("loss", "predict"))
+    return (program := section.program) is not None and not program.hooks.isdisjoint(("loss", "predict"))
 
 
 def trained_with(experiment: Experiment, training: Training) -> Experiment:

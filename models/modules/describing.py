@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -20,7 +21,7 @@ from gossamer.models.axes import in_model_order
 from gossamer.models.data import load
 from gossamer.models.dataset import Dataset
 from gossamer.models.files import Purpose, read
-from gossamer.models.modules.probing import Probe, held_layers, probe
+from gossamer.models.modules.probing import Probe, copy_of, held_layers, probe
 from gossamer.models.scaling import row_blocks
 from gossamer.spec.constants import ELEMENTS_MAX
 from gossamer.spec.tasks import TaskDefinition
@@ -66,6 +67,11 @@ class Samples:
         axes, width = self.dataset.axes, self.dataset.x.shape[1]
         return tuple(map(int, axes)) if axes and np.prod(axes) == width else (width,)
 
+    def rows(self, model: ModelSection) -> NDArray[Any]:
+        """Return a few, as nodes give them to a model."""
+        dataset = in_model_order(model, self.dataset)
+        return dataset.x[:PROBED_SAMPLES] * np.float32(dataset.feature_scale) + np.float32(dataset.feature_offset)
+
 
 def read_samples(data: DataSection, seed: int, task: type[TaskDefinition]) -> Samples | None:
     """Read the data, unless that takes a model. Raises ExperimentError."""
@@ -86,9 +92,7 @@ def read_samples(data: DataSection, seed: int, task: type[TaskDefinition]) -> Sa
 
 def describe(modules: Sequence[nn.Module], model: ModelSection, samples: Samples, has_classes: bool) -> ModuleLayout:
     """Return the layout of a module, or of one for each node. Raises RunError."""
-    dataset = in_model_order(model, samples.dataset)
-    rows = dataset.x[:PROBED_SAMPLES] * np.float32(dataset.feature_scale) + np.float32(dataset.feature_offset)
-    hooks = model.rule_hooks or ()
+    dataset, rows, hooks = samples.dataset, samples.rows(model), model.rule_hooks or ()
     distinct = list({id(module): module for module in modules}.values())
     form = _form(distinct[0], model, samples, rows, is_lenient="predict" in hooks)
     probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct}
@@ -117,7 +121,11 @@ def probed(module: nn.Module, form: Form, rows: NDArray[Any], *, is_lenient: boo
         if is_lenient:
             return Probe()
         what = f"{type(module).__name__} fails on a batch of {form.dtype} with shape {list(x.shape)}"
-        raise RunError(f"{what}\n{authors_traceback(error)}", "model.module") from error
+        lacks_axes = not form.channels_last and any(
+            isinstance(part, nn.Conv1d | nn.Conv2d) for part in module.modules()
+        )
+        fix = "if the data have their channels last, or are flat, add model.input = [height, width, channels]"
+        raise RunError(f"{what}\n{authors_traceback(error)}" + f"\n{fix}" * lacks_axes, "model.module") from error
 
 
 def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArray[Any], *, is_lenient: bool) -> Form:
@@ -132,10 +140,10 @@ def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArra
         firsts = [(channels, height, columns), *[(channels, columns)] * (height == 1)]
         if model.axes is not None or axes not in firsts:
             shapes = [*((shape, True) for shape in firsts), (axes if model.axes is None else model.input, False)]
-    dtypes = _dtypes(module, model, samples)
+    dtypes = _dtypes(model, samples)
     forms = [Form(shape, dtype, is_last) for shape, is_last in shapes for dtype in dtypes]
     form = next((one for one in forms if probed(module, one, rows, is_lenient=True).changed is not None), None)
-    likeliest = "int64" if has_embedding(module) else dtypes[0] if is_lenient else "float32"
+    likeliest = "int64" if _embeddings(module) else dtypes[0] if is_lenient else "float32"
     form = form or next((one for one in forms if one.dtype == likeliest), forms[0])
     if "int" in form.dtype and max(-float(dataset.x.min()), float(dataset.x.max())) >= _EXACT_BELOW:
         what = f"has whole numbers of {_EXACT_BELOW:,} or more, which nodes cannot hold exactly"
@@ -143,7 +151,7 @@ def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArra
     return form
 
 
-def _dtypes(module: nn.Module, model: ModelSection, samples: Samples) -> list[str]:
+def _dtypes(model: ModelSection, samples: Samples) -> list[str]:
     """List the types to try, all of which hold the samples exactly. Raises RunError if `model.dtype` does not."""
     x, is_unscaled = samples.dataset.x, (samples.dataset.feature_scale, samples.dataset.feature_offset) == (1, 0)
 
@@ -154,16 +162,32 @@ def _dtypes(module: nn.Module, model: ModelSection, samples: Samples) -> list[st
             )
 
     if model.dtype is None:
-        names = samples.dtype, "int64" if has_embedding(module) else None, "float32", "int64"
+        names = samples.dtype, "float32", "int64"
         return list(filter(holds, dict.fromkeys(filter(None, names))))
     if not holds(model.dtype):
         raise RunError(f"is {model.dtype}, which cannot hold the samples of {samples.dataset.name}", "model.dtype")
     return [model.dtype]
 
 
-def has_embedding(module: nn.Module) -> bool:
-    """Tell whether a module looks tokens up."""
-    return any(isinstance(part, nn.Embedding | nn.EmbeddingBag) for part in module.modules())
+def _embeddings(module: nn.Module) -> list[nn.Module]:
+    return [part for part in module.modules() if isinstance(part, nn.Embedding | nn.EmbeddingBag)]
+
+
+def takes_tokens(module: nn.Module, layout: ModuleLayout, rows: NDArray[Any]) -> bool:
+    """Tell whether a module gets whole numbers, or looks up its samples' values rather than only their positions."""
+    if "float" not in layout.dtype or not _embeddings(module):
+        return "float" not in layout.dtype
+    x = Form(layout.shape, layout.dtype, layout.channels_last).of(torch.tensor(rows, dtype=torch.float32))
+
+    def looked_up(samples: Tensor) -> list[Any]:
+        copy, indices = copy_of(module).eval(), []
+        for part in _embeddings(copy):
+            part.register_forward_pre_hook(lambda _, given: indices.extend(one.tolist() for one in given[:1]))
+        with suppress(Exception), torch.no_grad(), seeded(0):  # `describe` reports its errors.
+            copy(samples)
+        return indices
+
+    return looked_up(x) != looked_up(torch.zeros_like(x))
 
 
 def _outputs(probes: Sequence[Probe], has_predict: bool) -> int:

@@ -27,7 +27,7 @@ def take_module(
 ) -> Taken:
     """Do what `pytorch.take_for` does, without changing the module. Raises GossamerError, however tracing fails."""
     with suppress(Exception):  # Tracing may leave its proxies in a module, which could then no longer be run.
-        module = copy_of(module)
+        module = _with_hooks(copy_of(module), module)
     try:
         with seeded(0):
             taken = pytorch.take_for(module, sample, declared, task, batch_norm)
@@ -37,9 +37,17 @@ def take_module(
         raise GossamerError(f"cannot be traced: {first_sentence(error)}", "model") from error
     model = taken.model()
     for fault in faults(model.input, model.layers, Task.__members__.get(task.upper(), Task.CLASSIFICATION)):
-        name = "" if fault.layer is None else taken.steps[fault.layer].name
-        raise ExperimentError([Problem(name, fault.word, fault.what, fault.mend)])
+        name = "" if fault.layer is None else f"layer {taken.steps[fault.layer].name!r}: "
+        raise ExperimentError([Problem("", "model", f"{name}{fault.word}: {fault.what}", fault.mend)])
     return taken
+
+
+def _with_hooks(copy: nn.Module, original: nn.Module) -> nn.Module:
+    """Give a copy the hooks that change the original's gradients, so that comparing it with nodes finds them."""
+    for new, old in zip(copy.parameters(), original.parameters(), strict=True):
+        for hook in (old._backward_hooks or {}).values() if new is not old else ():
+            new.register_hook(hook)
+    return copy
 
 
 @dataclass(frozen=True)

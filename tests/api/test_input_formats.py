@@ -40,7 +40,7 @@ def test_data_in_another_form_is_refused_in_words(data: dict[str, Any], said: st
 
 def test_shards_tell_a_model_the_shape_of_its_input(monkeypatch: pytest.MonkeyPatch) -> None:
     shapes = []
-    monkeypatch.setattr(given, "_model", lambda _, shape: shapes.append(shape))
+    monkeypatch.setattr(given, "put_model", lambda _, samples, *others: shapes.append(samples.shape[1:]))
     given.as_files({**BASE, "data": {"shards": zip([np.zeros((6, 1, 8, 8))] * 2, [Y] * 2, strict=True)}})
     assert shapes == [(1, 8, 8)]
 

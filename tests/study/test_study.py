@@ -127,7 +127,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
         (
             ["[[case]]", 'names = "a"'],
             "2",
-            "did you mean 'name'? Allowed: name, experiment, place, set, grid",
+            "did you mean 'name'? Allowed: name, experiment, place, engine, set, grid",
         ),
         (["[[case]]"], "2", "FILE:6: case.0.name: is missing"),
         (["[grid]", '"link.los" = [0.1]'], "2", "link.los: unknown key"),

@@ -63,7 +63,7 @@ class Peeking(Metropolis):
 @pytest.mark.parametrize(
     "tables",
     [{}, {"policy": RotatedSharing}, {"schedule": Rotated}, {"policy": Peeking}],
-    ids=lambda one: str(one)[:12],
+    ids=["module", "policy", "schedule", "no loss"],
 )
 def test_the_baselines_learn_with_the_classs_loss_and_prediction(tables, tmp_path):
     found = with_baselines(tmp_path, smooth, **tables).references

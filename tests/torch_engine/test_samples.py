@@ -42,6 +42,17 @@ class Words(nn.Module):
         return self.words(x.long()).mean(1)
 
 
+class Positions(Anything):
+    """It has an embedding, but its samples are no tokens."""
+
+    def __init__(self):
+        super().__init__()
+        self.positions = nn.Embedding(1, 3)
+
+    def forward(self, x):
+        return super().forward(x) + self.positions(torch.arange(1))
+
+
 def tokens():
     x = RNG.integers(1, 20, (COUNT, 6))
     x[:, 0], x[:, -1], x[3, 2] = np.arange(COUNT), 0, 999
@@ -106,7 +117,7 @@ def test_an_npz_file(name, options, tmp_path):
 def test_a_files_bytes_are_scaled_as_for_any_model(tmp_path):
     x, _ = ARRAYS["channels last"]
     np.savez(tmp_path / "a.npz", x=x, y=LABELS)
-    found = received({"file": tmp_path / "a.npz"}, {"module": Anything, "input": [4, 5, 3]}, tmp_path)[0]
+    found = received({"file": tmp_path / "a.npz"}, {"module": Positions, "input": [4, 5, 3]}, tmp_path)[0]
     assert_rows(found, x.transpose(0, 3, 1, 2) * np.float32(1 / 255), "float32")
 
 
@@ -118,13 +129,14 @@ def table(folder, x):
 
 def test_a_table_of_tokens(tmp_path):
     x = tokens()[:, 1:]
-    assert_rows(received(table(tmp_path, x), Words(), tmp_path)[0], x, "int64")
+    assert_rows(received(table(tmp_path, x), Words(), tmp_path)[0], x, "float32")
 
 
 def test_fractions_are_never_cut_off(tmp_path):
     x = tokens()[:, 1:].astype(np.float32)
     x[-1, 0] = 2.5
-    assert_rows(received(table(tmp_path, x), Words(), tmp_path)[0], x, "float32")
+    with pytest.raises(gs.ExperimentError, match="fails on a batch of float32"):
+        received(table(tmp_path, x), nn.Sequential(nn.EmbeddingBag(1000, 3)), tmp_path)
     with pytest.raises(gs.ExperimentError, match=r"model\.dtype: is uint8, which cannot hold the samples"):
         received({"x": tokens(), "y": LABELS}, {"module": Anything(), "dtype": "uint8"}, tmp_path / "other")
 

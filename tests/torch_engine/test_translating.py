@@ -55,7 +55,8 @@ def tables(data, model):
         "data": data,
         "model": model,
         "train": {"batch": 4, "local_steps": 2, "lr": 0.01},
-        "policy": {"name": "fedavg"},
+        "policy": {"name": "dpsgd"},
+        "topology": {"kind": "full"},
     }
 
 
@@ -128,6 +129,12 @@ def test_the_run_names_the_first_cause_of_a_draft(nets, capsys):
         gs.check(file_of({"set": "digits"}, "smooth", batch_norm="fold"))
 
 
+def test_another_mistake_does_not_ask_for_trust():
+    with pytest.raises(gs.ExperimentError, match=r"policy\.name") as raised:
+        gs.check(file_of({"set": "digits"}, "never_run"), set={"policy.name": "fedavgg"})
+    assert "GOSSAMER_TRUST" not in str(raised.value)
+
+
 @pytest.mark.slow
 def test_all_backends_exports_and_fleets_take_it():
     x, y = np.random.default_rng(0).normal(size=(300, 2, 5)).astype(np.float32), np.arange(300) % 3
@@ -138,4 +145,4 @@ def test_all_backends_exports_and_fleets_take_it():
         found = run(file, place, place, **options)
         np.testing.assert_array_equal(found.columns["weights_crc"], simulated.columns["weights_crc"])
     gs.export(simulated, out="c", name="net")
-    assert main(["new", "project", "sim"]) == 0
+    assert main(["new", "project", "sim", "--from", "arduino"]) == 0
