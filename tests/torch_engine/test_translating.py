@@ -84,6 +84,8 @@ def test_a_built_in_set_needs_no_input(nets, tmp_path, monkeypatch):
     moved = gs.load(shutil.move("file", "moved"))
     assert moved.experiment.model.weights.startswith(str(tmp_path / "moved")) and not list(moved.folder.rglob("*.py"))
     np.testing.assert_array_equal(run("moved/experiment.toml", "again").weights(), moved.weights())
+    shorter = run("moved/experiment.toml", "shorter", set={"experiment.rounds": 2})
+    np.testing.assert_array_equal(shorter.weights(), expected.weights())
 
 
 @pytest.mark.parametrize(("name", "shape"), [("images", (2, 3, 4)), ("signal", (2, 5)), ("flat", (24,))])

@@ -11,10 +11,12 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossamer.errors import ExperimentError, Problem
+from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment._load import frozen_tables
 from gossamer.experiment.architectures import ARCHITECTURE_OPTIONS
 from gossamer.experiment.data import DataSection
+from gossamer.experiment.derived import Derived
+from gossamer.experiment.kept_files import record_info
 from gossamer.experiment.model_layers import MisfitError
 from gossamer.experiment.quantity_layers import narrowed
 from gossamer.fleet.config.converting import ConversionError, Rewriter
@@ -54,7 +56,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
     """Return `layers`, and `input` if it is set, with which boards run a weights file or a run; None if it has none.
 
     `front`, `order` and `classes` are those options as the fleet file has them, which may be wrong.
-    Raises ExperimentError for a model file.
+    Raises ExperimentError for a model file, and for the run of a model that boards cannot compute.
     """
     if is_model_file(source):
         what = f"{source.name} is a model file, which boards cannot train"
@@ -63,6 +65,7 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
         model, has_front = _read(source)
         rewriter = Rewriter(model)
     except OSError, EOFError, ValueError, TypeError, KeyError, ExperimentError, MisfitError, zipfile.BadZipFile:
+        _refuse_draft(source.parent if source.suffix == ".npy" else source)
         return None
     rewriter.fold()
     if not has_front and order != "by_channel" and isinstance(front, dict) and front.get("kind") == "raw":
@@ -74,6 +77,17 @@ def layers_of(source: Path, front: Any, order: Any, classes: Any = None) -> dict
     return wider or rewriter.model
 
 
+def _refuse_draft(folder: Path) -> None:
+    from gossamer.models.modules.obstacles import check_inference
+    from gossamer.results.recorded import read_info, read_recorded_experiment
+
+    try:
+        experiment = read_recorded_experiment(folder, read_info(folder))
+    except GossamerError:  # It is no run.
+        return
+    check_inference(experiment)
+
+
 def _read(source: Path) -> tuple[dict[str, Any], bool]:
     """Return the options of the layers, and whether they were trained on a fleet's features."""
     folder = source.parent if source.suffix == ".npy" else source
@@ -83,5 +97,7 @@ def _read(source: Path) -> tuple[dict[str, Any], bool]:
             about = json.loads(str(archive["about"]))
         model = layer_options(about["model"])
         return narrowed(model) if about.get("target") else model, about["front"] is not None
-    tables = read_toml(folder / "experiment.toml").tables
+    tables = read_toml(file := folder / "experiment.toml").tables
+    if (derived := Derived.of(record_info(file))) is not None:
+        tables = derived.added_to(tables)
     return layer_options(tables["model"]), DataSection(**frozen_tables(tables["data"])).kind == "fleet"
