@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment import Experiment
-from gossamer.experiment._dump import dump
 from gossamer.experiment.module_section import modules_of
 from gossamer.experiment.own_rules import split
 from gossamer.models.frameworks import pytorch
@@ -50,16 +49,13 @@ def _of_modules(experiment: Experiment) -> list[Problem]:
         name = type(module).__name__ if len(modules) > 1 else ""
         try:
             with seeded(0):  # Tracing may leave its proxies in a module, so it gets a copy.
-                taken = pytorch.take(copy_of(module), layout.shape, task, may_rearrange=may_rearrange)
+                pytorch.take(copy_of(module), layout.shape, task, may_rearrange=may_rearrange)
         except ExperimentError as error:
             found += [Problem(name, one.key, one.what, one.mend) for one in error.problems]
         except GossamerError as error:
             found.append(Problem(name, error.where or "model", error.what, error.mend))
         except Exception as error:  # Tracing runs the user's code, which can fail in any way.
             found.append(Problem(name, "model", f"cannot be taken apart into layers: {error!r}"))
-        else:
-            if len(modules) == 1:
-                layers = " ".join(dump({"model": {"layers": taken.layers()}}).split()[1:])
-                fix = f"replace it with input = {list(taken.input)} and {layers}"
-                found.append(Problem("", _KEY, "is code, but nodes have all its layers", fix))
+    if len(found) == 1 and not model.rule_hooks:  # Nodes have all its layers.
+        found.append(Problem("", _KEY, model.outcome.obstacle or "has a model.hash, so it stays a draft; remove that"))
     return list(dict.fromkeys(found))

@@ -174,10 +174,8 @@ def test_each_cause_is_listed(capsys):
     said = refusal(capsys, *check, "--set=model.module=net.py:mixed", "--set=policy.name=local")
     assert mentions(said, "4 modules", "LayerNorm") and said.count("(GELU)") == 1
     assert mentions(refusal(capsys, *check, "--set=schedule.policy=hook.py:Doubled"), "GELU", "`predict`", "hook.py")
-    said = refusal(capsys, *check, "--set=model.module=net.py:plain")
-    shape, layers = re.search(r"input = (.*) and layers = (.*)", said).groups()
+    assert main([*check, "--set=model.module=net.py:plain"]) == 0
     assert gs.check("e.toml", set={"model.module": "net.py:plain"}).network.parameters == 460
-    assert load_experiment("e.toml", [f"model.layers={layers}", f"model.input={shape}"]).network.parameters == 460
     assert main(["run", "e.toml", "--check-boards"]) == 4 and "GELU" in capsys.readouterr().err
 
 
