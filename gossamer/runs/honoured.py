@@ -130,6 +130,7 @@ _ROWS: Final[tuple[tuple[str, Honoured | Limit, str], ...]] = (
     ("data", _COORDINATOR, "validation common_validation test_seed score_on specimen"),
     ("model", _FIRMWARE, "input layers init weights node_weights node_init architecture classes width norm blocks"),
     ("model", _ASSUMED, "module state dtype hash layout rule_hooks"),  # `unmet_needs` reports such a model as a draft.
+    ("model", _COORDINATOR, "axes batch_norm"),
     ("model.layout", _ASSUMED, "shape dtype channels_last outputs architectures nodes"),
     ("model.layout.architectures", _ASSUMED, "tensors shape momentum"),
     ("model.layers", _FIRMWARE, "kind name width bias activation padding filters kernel stride groups multiplier"),
