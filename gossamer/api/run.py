@@ -14,6 +14,7 @@ from gossamer.api.spelling import python_spelling
 from gossamer.api.watch import warn, watching
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
+from gossamer.models.modules.obstacles import module_obstacles
 from gossamer.record import Run
 from gossamer.rules.drafts.live import with_live_classes
 from gossamer.runs.bench import BenchRequest
@@ -119,6 +120,8 @@ def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experim
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
         found = prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
+        if found.model.module is not None:
+            found._model_obstacles = tuple(map(str, module_obstacles(found)))
         _ = found.obstacles  # It is cached while the files of the classes still exist.
         return found
 

@@ -28,8 +28,6 @@ from gossamer.spec.constants import Task
 from gossamer.spec.tasks import task_of
 
 if TYPE_CHECKING:
-    from torch import nn
-
     from gossamer.models.modules.loading import ModuleCode
     from gossamer.models.modules.translating import Translation
     from gossamer.models.taken_outputs import Naming
@@ -81,7 +79,10 @@ def complete_module(
         code = code.with_opened(head.seed)
         if model.hash is not None and model.layout is not None:
             return found | {"model": model.with_code(code)}, []
-        key = code.digest, code.code.opened, head.seed, repr(model), repr(data), train.task
+        # A run moves its files, and their digests stay.
+        placeless = model.model_copy(update={"module": name, "state": None, "hash": None})
+        samples = data.model_copy(update={"file": None}) if data.sha256 else data
+        key = code.digest, code.code.opened, head.seed, repr(placeless), repr(samples), train.task
         if key not in _EXAMINED:
             _EXAMINED[key] = _examine(modules, model, data, head, train.task or "classification")
         if not isinstance(examined := _EXAMINED[key], _Draft):
@@ -99,7 +100,7 @@ def complete_module(
 
 
 def _examine(
-    modules: Sequence[nn.Module], model: ModelSection, data: DataSection, head: ExperimentSection, task_name: str
+    modules: Sequence[Any], model: ModelSection, data: DataSection, head: ExperimentSection, task_name: str
 ) -> Translation | _Draft:
     """Translate a module, or else describe it. One that was recorded as a draft stays one. Raises GossamerError."""
     from gossamer.models.modules.describing import describe, read_samples, takes_tokens
@@ -219,7 +220,7 @@ def module_imports(model: ModelSection) -> AbstractContextManager[None]:
     return nullcontext() if model.module_code is None else model.module_code.code.imported()
 
 
-def modules_of(experiment: Setup) -> Sequence[nn.Module]:
+def modules_of(experiment: Setup) -> Sequence[Any]:
     """Return an experiment's module, or that of each node. Do not change them. Raises GossamerError."""
     return module_code(experiment.model).modules(experiment.experiment.seed)
 

@@ -94,8 +94,9 @@ def describe(modules: Sequence[nn.Module], model: ModelSection, samples: Samples
     """Return the layout of a module, or of one for each node. Raises RunError."""
     dataset, rows, hooks = samples.dataset, samples.rows(model), model.rule_hooks or ()
     distinct = list({id(module): module for module in modules}.values())
-    form = _form(distinct[0], model, samples, rows, is_lenient="predict" in hooks)
-    probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct}
+    form, first = _form(distinct[0], model, samples, rows, is_lenient="predict" in hooks)
+    probes = {id(module): probed(module, form, rows, is_lenient="predict" in hooks) for module in distinct[1:]}
+    probes[id(distinct[0])] = first
     layers = [held_layers(module, probes[id(module)]) for module in modules]
     if len(set(layers)) > 1:
         layers = [held_layers(module, probes[id(module)], is_mixed=True) for module in modules]
@@ -128,8 +129,10 @@ def probed(module: nn.Module, form: Form, rows: NDArray[Any], *, is_lenient: boo
         raise RunError(f"{what}\n{authors_traceback(error)}" + f"\n{fix}" * lacks_axes, "model.module") from error
 
 
-def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArray[Any], *, is_lenient: bool) -> Form:
-    """Return the first form that the module takes. Raises RunError."""
+def _form(
+    module: nn.Module, model: ModelSection, samples: Samples, rows: NDArray[Any], *, is_lenient: bool
+) -> tuple[Form, Probe]:
+    """Return the first form that the module takes, and its probe. Raises RunError."""
     dataset, axes = samples.dataset, samples.axes
     shapes = [(axes, False)]
     if model.input is not None:
@@ -142,13 +145,14 @@ def _form(module: nn.Module, model: ModelSection, samples: Samples, rows: NDArra
             shapes = [*((shape, True) for shape in firsts), (axes if model.axes is None else model.input, False)]
     dtypes = _dtypes(model, samples)
     forms = [Form(shape, dtype, is_last) for shape, is_last in shapes for dtype in dtypes]
-    form = next((one for one in forms if probed(module, one, rows, is_lenient=True).changed is not None), None)
+    tried = ((one, probed(module, one, rows, is_lenient=True)) for one in forms)
     likeliest = "int64" if _embeddings(module) else dtypes[0] if is_lenient else "float32"
-    form = form or next((one for one in forms if one.dtype == likeliest), forms[0])
+    likely = next((one for one in forms if one.dtype == likeliest), forms[0])
+    form, found = next((pair for pair in tried if pair[1].changed is not None), (likely, None))
     if "int" in form.dtype and max(-float(dataset.x.min()), float(dataset.x.max())) >= _EXACT_BELOW:
         what = f"has whole numbers of {_EXACT_BELOW:,} or more, which nodes cannot hold exactly"
         raise RunError(what, dataset.name, "number the tokens from 0")
-    return form
+    return form, found or probed(module, form, rows, is_lenient=is_lenient)
 
 
 def _dtypes(model: ModelSection, samples: Samples) -> list[str]:

@@ -14,7 +14,7 @@ _KEY = "model.module"
 
 def model_obstacles(experiment: Experiment) -> list[Problem]:
     """Return what must change before boards can train the model; nothing unless it needs the engine `torch`."""
-    found = _of_modules(experiment)
+    found = module_obstacles(experiment)
     if hooks := experiment.model.rule_hooks:
         names = " and ".join(f"`{'self.model' if name == 'model' else name}`" for name in hooks)
         what = f"a rule class uses the model as a PyTorch module, through {names}"
@@ -28,7 +28,8 @@ def check_inference(experiment: Experiment) -> None:
         raise ExperimentError(model_obstacles(experiment))
 
 
-def _of_modules(experiment: Experiment) -> list[Problem]:
+def module_obstacles(experiment: Experiment) -> list[Problem]:
+    """Return those of `model.module` alone."""
     model = experiment.model
     if model.module is None or model.layout is None:
         return []
