@@ -30,7 +30,7 @@ class TorchNodes(DraftNodes):
     """Native nodes that call PyTorch for their models, and Python for their drafts."""
 
     def __init__(self, job: Job, key: bytes, threads: int | None) -> None:
-        self._learner, self._torch_threads = job.learner, threads or processors()
+        self._learner, self._torch_threads = job.learner, threads or min(processors(), job.learner.useful_threads)
         super().__init__(job, key, 1)
         settings = Settings.from_words(job.config)
         self._parameters, self._state_floats = settings.model.parameters, state_floats(settings)

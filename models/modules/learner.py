@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
 import numpy as np
 import torch
@@ -25,6 +25,8 @@ from gossamer.models.modules.samples import Samples
 from gossamer.spec.nn import F32, Dropout
 from gossamer.spec.settings import Settings
 from gossamer.util.user_code import reporting_errors
+
+_PRODUCTS_PER_THREAD: Final = 10**7  # in a forward pass
 
 
 @dataclass
@@ -81,6 +83,12 @@ class Learner:
     def is_mixed(self) -> bool:
         """Whether the nodes' modules differ in more than their weights."""
         return len(set(self._architectures)) > 1
+
+    @property
+    def useful_threads(self) -> int:
+        """How many threads a training step can keep busy. More would only spin, which slows a busy machine down."""
+        products = max(one.sizes.products for one in self._architectures)
+        return max(1, self._settings.batch * products // _PRODUCTS_PER_THREAD)
 
     @property
     def has_run(self) -> bool:
