@@ -163,6 +163,8 @@ class _Builder:
                 return self._norm(number, layer, x)
             case LayerKind.BATCH_NORM:
                 return self._batch_norm(number, layer, x)
+            case LayerKind.TENSOR:
+                raise ModelError("only PyTorch can compute the model", self.name)
 
     def _is_folded(self, number: int) -> bool:
         """Tell whether a layer is linear, and only a batch normalization reads it."""

@@ -26,13 +26,13 @@ def outputs(job: Job, x: F32, flat: F32, nodes: Nodes) -> F32:
     learner = job.learner
     if not len(x):
         return np.zeros((len(nodes), 0, job.task.outputs), np.float32)
-    tasks = [Task(node, w) for node, w in zip(nodes, flat.T, strict=True)]
+    tasks = [Task(node, flat[:, at]) for at, node in enumerate(nodes)]
     return np.stack(learner.outputs(tasks, torch.tensor(x, device=learner.device)))
 
 
 def gradient(job: Job, x: F32, y: NDArray[Any], flat: F32, nodes: Nodes) -> F32:
     """Return the gradients [P, M] of the task's loss."""
-    return np.stack([job.learner.gradient(Task(node, w), x, y) for node, w in zip(nodes, flat.T, strict=True)], axis=1)
+    return np.stack([job.learner.gradient(Task(node, flat[:, at]), x, y) for at, node in enumerate(nodes)], axis=1)
 
 
 def load_into(model: Any, experiment: Experiment, weights: F32, node: int | None) -> None:

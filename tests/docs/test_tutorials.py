@@ -35,6 +35,7 @@ def test_deploy_a_model(tmp_path: Path) -> None:
 
 def test_test_an_algorithm(tmp_path: Path) -> None:
     pytest.importorskip("matplotlib")
+    pytest.importorskip("torch")
     output = follow("test-an-algorithm.md", tmp_path, until=ON_HARDWARE, again_from=AS_FLEET)
     project, page = tmp_path / "digits", (TUTORIALS / "test-an-algorithm.md").read_text("utf-8")
     assert gain_over_silence(project / "reader/fleet.toml", output) > 0.1

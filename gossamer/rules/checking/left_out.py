@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from gossamer.rules.author import Rules
 from gossamer.rules.checking.narrow import narrow_arithmetic
+from gossamer.rules.drafts.usage import HOOKS, hooks_of
 from gossamer.rules.errors import RulesProblem
 from gossamer.rules.reading.classes import ReadClass
 from gossamer.rules.reading.texts import TEXT, ClassText, problem_at
@@ -28,6 +29,8 @@ def left_out(read: ReadClass) -> Iterator[RulesProblem]:
     """
     called = {*ENTRIES, *VERBS, *(author.function.name for author in read.authors.values())}
     written = set(_definitions(read))
+    if any(hasattr(read.cls, name) for name in HOOKS):
+        yield from hook_problems(read.texts, hooks_of(read.cls))
     yield from narrow_arithmetic(read)
     for owner in read.cls.__mro__:
         for name, member in vars(owner).items() if owner is not Rules and TEXT not in vars(owner) else ():

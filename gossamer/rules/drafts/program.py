@@ -22,7 +22,7 @@ from gossamer.rules.drafts.lent_module import MEMBERS
 from gossamer.rules.drafts.live import live_object
 from gossamer.rules.drafts.runner import Runner, metric_type
 from gossamer.rules.drafts.siblings import sibling_names, sibling_texts
-from gossamer.rules.drafts.usage import HOOKS, hooks_of, usage_of
+from gossamer.rules.drafts.usage import usage_of
 from gossamer.rules.errors import RulesError, RulesProblem, Source
 from gossamer.rules.identity import Label, hash_of
 from gossamer.rules.layout import needs_of
@@ -263,19 +263,13 @@ def _load_or_draft(
         except SyntaxError, ValueError, RecursionError, MemoryError:  # Python cannot read it either.
             raise refusal from None
         return _DRAFTS[key]
-    if may_run and (was_draft or translated.hash != label.hash) and (obstacles := _untranslated(translated.read)):
+    if may_run and (was_draft or translated.hash != label.hash) and (obstacles := list(left_out(translated.read))):
         _DRAFTS[key] = Draft(path, name, text, role, obstacles, code)
         return _DRAFTS[key]
     if was_draft:
         what = f"{name} was recorded before it could be translated"
         return Draft(path, name, text, role, [RulesProblem(path.name, 0, 0, 0, "", what, "remove its `hash`")], code)
     return translated
-
-
-def _untranslated(read: ReadClass) -> list[RulesProblem]:
-    """List what makes a draft of a class that the reader has accepted."""
-    hooks = hooks_of(read.cls) if any(hasattr(read.cls, name) for name in HOOKS) else ()
-    return [*hook_problems(read.texts, hooks), *left_out(read)]
 
 
 def allow_imports(path: Path, text: str) -> None:
