@@ -157,6 +157,7 @@ class _Walk:
         self.chain = Chain(size, batch_norm)
         self.given = self.result = _Tensor(self.chain.input, _places(size, 3).reshape(shape))
         self.order: NDArray[np.int64] | None = None
+        self._refused: set[Any] = set()
         self._read_shape: tuple[int, ...] | None = None  # where the first layer takes fewer axes than were declared
 
     def through(self, graph: Any, task: str) -> Taken:
@@ -235,6 +236,9 @@ class _Walk:
                 called = "torch.batch_norm"
         if not args and "input" in kwargs:
             args = [kwargs.pop("input")]
+        if called == "getitem" and node.args[0] in self._refused:  # It picks a result of a layer that is named already.
+            self._refused.add(node)
+            return self.given
         with self.chain.reporting(name, called):
             if called == "expand_as" and tensors:  # A product repeats its gate anyway.
                 return args[0]
@@ -243,6 +247,7 @@ class _Walk:
                     return self.given if called.lower() in _MOVING else _BATCH
                 return self._run(function, args, kwargs, tensors)
             return self._layer(Call.of(name, called, args[1:], kwargs, module), args[0], tensors)
+        self._refused.add(node)
         return self.given
 
     def _run(self, function: Any, args: list[Any], kwargs: dict[str, Any], tensors: list[_Tensor]) -> Any:

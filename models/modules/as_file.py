@@ -16,8 +16,10 @@ from typing import Any, Final
 import numpy as np
 import torch
 from torch import Tensor, nn
+from torch.nn.utils import parametrize
 
 from gossamer.errors import GossamerError
+from gossamer.models.modules.loading import check_initialized
 from gossamer.rules.drafts.as_file import SourceWriter
 from gossamer.rules.drafts.usage import is_authors
 
@@ -27,6 +29,14 @@ _BUILDER: Final = '''def {name}():
     unpickler = pickle.Unpickler(io.BytesIO(base64.b64decode(_STRUCTURE)))
     unpickler.persistent_load = [{members}].__getitem__
     return unpickler.load()'''
+# PyTorch refuses to pickle a layer with a parametrization such as `weight_norm`, because it makes up its class.
+_PARAMETRIZED: Final = """def _parametrized(kind, names):
+    members = {name: property(lambda self, name=name: self.parametrizations[name]()) for name in names}
+    return object.__new__(type(f"Parametrized{kind.__name__}", (kind,), members))"""
+
+
+def _parametrized() -> None:
+    """Stand for the function of that text in a pickle."""
 
 
 def module_as_files(model: nn.Module | Sequence[nn.Module]) -> tuple[bytes, bytes]:
@@ -35,6 +45,7 @@ def module_as_files(model: nn.Module | Sequence[nn.Module]) -> tuple[bytes, byte
     Raises GossamerError if the module cannot be written.
     """
     whole = model if isinstance(model, nn.Module) else nn.ModuleList(model)
+    check_initialized(whole)
     state = whole.state_dict(keep_vars=True)
     own = [type(part) for part in whole.modules() if is_authors(type(part))]
     writer = SourceWriter(own[0] if own else module_as_files)
@@ -44,7 +55,8 @@ def module_as_files(model: nn.Module | Sequence[nn.Module]) -> tuple[bytes, byte
     except Exception as error:  # Any object may refuse in its own way.
         fix = 'build it in a file, and name that as "FILE.py:FUNCTION"'
         raise GossamerError(f"cannot be stored with the run: {error}", "model", fix) from error
-    members = ", ".join(map(writer.expression, pickler.members))
+    members = ", ".join(one.__name__ if one is _parametrized else writer.expression(one) for one in pickler.members)
+    writer.parts += [_PARAMETRIZED] * (_parametrized in pickler.members)
     writer.imports |= dict.fromkeys(f"import {module}" for module in ("base64", "io", "pickle", *pickler.modules))
     lines = "\n".join(textwrap.wrap(base64.b64encode(structure.getvalue()).decode(), 116))
     writer.parts += [_BUILDER.format(name=NAME, members=members), f'_STRUCTURE = """\n{lines}\n"""']
@@ -79,7 +91,8 @@ class _Pickler(pickle.Pickler):
     def persistent_id(self, obj: Any) -> int | None:
         if not isinstance(obj, type | FunctionType):
             return None
-        if obj.__module__ not in self._homes and not ("<" in obj.__qualname__ and is_authors(obj)):
+        is_written = obj is _parametrized or obj.__module__ in self._homes
+        if not (is_written or ("<" in obj.__qualname__ and is_authors(obj))):
             if (module := sys.modules.get(obj.__module__)) and is_authors(module):
                 self.modules[obj.__module__] = None
             return None
@@ -89,6 +102,9 @@ class _Pickler(pickle.Pickler):
 
     def reducer_override(self, obj: Any) -> Any:
         """Describe a tensor by documented functions. PyTorch's own pickles hold addresses, so they differ each time."""
+        if isinstance(obj, nn.Module) and parametrize.is_parametrized(obj):
+            state = vars(obj) | {"_load_state_dict_pre_hooks": {}}  # These convert the keys of older checkpoints.
+            return _parametrized, (parametrize.type_before_parametrizations(obj), list(obj.parametrizations)), state
         if not isinstance(obj, Tensor):
             return NotImplemented
         if id(obj) in self._state:

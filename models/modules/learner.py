@@ -266,7 +266,9 @@ class Learner:
                 target = losses.sum() if slopes is None else z
             if not target.requires_grad:
                 raise RunError("does not depend on the model's parameters", "the loss", "do not detach the outputs")
-            gradients = torch.autograd.grad(target, leaves, slopes, materialize_grads=True)
+            thawed = [one for one in leaves if one.requires_grad]  # A rule may freeze some for a while.
+            found = iter(torch.autograd.grad(target, thawed, slopes, materialize_grads=True))
+        gradients = [next(found).to_dense() if one.requires_grad else torch.zeros_like(one) for one in leaves]
         return losses.detach(), [one[None] for one in gradients] if isinstance(group, Single) else gradients
 
     def _own_loss(self, architecture: Architecture, group: Single, task: Task, x: Tensor, y: Tensor) -> Tensor:

@@ -92,9 +92,18 @@ def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
     if wrong := [one for one in modules or [found] if not isinstance(one, torch.nn.Module)]:
         what = f"gives a {type(wrong[0]).__name__}, not a PyTorch module"
         raise RunError(what, where, "name a module, its class, a function of the seed, or a list of these")
+    check_initialized(torch.nn.ModuleList(modules))
     if code.state is not None:
         _load_state(torch.nn.ModuleList(modules) if isinstance(found, list | tuple) else found, code.state)
     return [module.to("cpu", torch.float32) for module in modules], opened
+
+
+def check_initialized(module: nn.Module) -> None:
+    """Raise RunError for lazy layers, whose first weights would depend on which node runs first."""
+    from torch.nn.parameter import is_lazy
+
+    if lazy := [name for name, tensor in module.state_dict(keep_vars=True).items() if is_lazy(tensor)]:
+        raise RunError(f"has a lazy layer without a shape for {lazy[0]!r}", "model", "call it once on a batch first")
 
 
 def _load_state(module: nn.Module, path: Path) -> None:

@@ -44,6 +44,21 @@ def test_a_schedules_loss_works_with_a_built_in_policy(tmp_path):
     plain.assert_same(run, plain.trained(model, DATA, loss=loss))
 
 
+class Alternating(Rules):
+    def begin_round(self):
+        self.model.head.requires_grad_(self.round == 1)
+
+
+def test_a_rule_freezes_a_layer_for_a_round(tmp_path):
+    model, steps = Net(), iter(range(plain.ROUNDS * plain.NODES * plain.STEPS))
+
+    def loss(node, own, x, y):
+        own.head.requires_grad_(next(steps) >= plain.NODES * plain.STEPS)
+        return functional.cross_entropy(own(x), y)
+
+    plain.assert_same(plain.run(tmp_path, model, DATA, schedule=Alternating), plain.trained(model, DATA, loss=loss))
+
+
 class Shifted(Metropolis):
     """It answers with its own number, whatever it has learned."""
 

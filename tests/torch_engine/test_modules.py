@@ -91,7 +91,7 @@ def tied():
     return model
 
 
-MODULES = {  # the module, a sample's shape, and whether it can be batched
+MODULES = {  # the module, a sample's shape, and whether it is batched, unless PyTorch's version decides
     "gru": (Recurrent, (3, 2), True),
     "lstm": (lambda: Recurrent(nn.LSTM, num_layers=2, bidirectional=True), (3, 2), True),
     "rnn": (lambda: Recurrent(nn.RNN, bias=False), (3, 2), True),
@@ -100,6 +100,7 @@ MODULES = {  # the module, a sample's shape, and whether it can be batched
     "own statistics": (lambda: gelu(OwnNorm()), (4,), False),
     "frozen": (frozen, (4,), True),
     "tied": (tied, (4,), True),
+    "parametrized": (lambda: gelu(nn.utils.parametrizations.weight_norm(nn.Linear(4, 4))), (4,), None),
     "state": (Counting, (4,), False),
     "branch": (Branching, (4,), False),
 }
@@ -126,7 +127,7 @@ def test_a_module_trains_as_in_a_plain_loop(name, tmp_path, batched):
     model, data = make(), plain.shards_of(shape, tokens=300 * (name == "tokens"), sizes=sizes)
     run, expected = plain.run(tmp_path, model, data), plain.trained(model, data)
     plain.assert_same(run, expected)
-    assert bool(batched) == is_batched
+    assert is_batched in (None, bool(batched))
     x, y = map(torch.from_numpy, data["test"])
     assert run.columns["test_loss"][-1, 1] == pytest.approx(functional.cross_entropy(expected[1](x), y).item(), 1e-4)
     np.testing.assert_allclose(run.predict(x, 1, outputs=True), expected[1](x).detach(), atol=1e-4)
@@ -283,6 +284,7 @@ def test_an_error_shows_the_authors_traceback(project):
         (nn.Sequential(nn.GELU(), nn.Linear(5, 3)), {}, r"(?s)fails on a batch of float32 with shape \[4, 4\].*4x4"),
         (nn.Sequential(nn.GELU(), nn.Linear(4, 2)), {}, "has 2 outputs, .* has 3 classes"),
         (gelu().requires_grad_(False), {}, "has nothing to train"),
+        (gelu(nn.LazyLinear(4)), {}, "lazy layer without a shape for '2.weight'; call it once"),
         ([gelu(), gelu()], {}, "lists 2 modules for 4 nodes"),
         (lambda node: gelu(), {}, "takes `node`, but is called only once"),
         (gelu(), {"train": {"dp_noise": 1.0}}, "needs each sample's own gradient"),

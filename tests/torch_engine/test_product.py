@@ -33,6 +33,12 @@ def normed():
     return nn.Sequential(nn.Linear(64, 3), nn.LayerNorm(3), nn.Linear(3, 10))
 def wide():
     return nn.Sequential(nn.Linear(64, 4000), nn.GELU(), nn.Linear(4000, 10))
+class Rows(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.gru = nn.GRU(8, 10, batch_first=True)
+    def forward(self, x):
+        return self.gru(x.view(-1, 8, 8))[0][:, -1]
 mixed = [gelu, normed, gelu, plain]
 """
 RULES = """
@@ -167,6 +173,12 @@ def test_each_worker_needs_pytorch(monkeypatch):
 def test_other_backends_list_the_layers(command, capsys, tmp_path):
     assert mentions(refusal(capsys, *command.split(), "e.toml"), "only the simulator", "GELU")
     assert not (tmp_path / "runs").exists()
+
+
+def test_python_lists_a_layer_without_what_follows_from_it():
+    _, cause = gs.check("e.toml", set={"model.module": "net.py:Rows"}).obstacles
+    assert "(GRU) is not supported" in cause
+    assert gs.check("e.toml", set={"model.module": "net.py:plain"}).obstacles == ()
 
 
 def test_each_cause_is_listed(capsys):
