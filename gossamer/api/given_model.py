@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from gossamer.api.models import Taken, is_model, take
 from gossamer.errors import ExperimentError, GossamerError, Problem
 from gossamer.experiment import TAGS, names_rules
-from gossamer.models.frameworks import pytorch
+from gossamer.models.frameworks import keras, pytorch
 
 MODULE_FILE: Final = "given_model.py"
 STATE_FILE: Final = "given_model.npz"
@@ -68,7 +68,7 @@ def put_model(
         try:
             return _put_layers(sections, own, model, samples)
         except GossamerError:  # Loading the experiment finds the cause again, and tells it.
-            if not pytorch.is_model(model) or "batch_norm" in own:
+            if keras.is_model(model) or "batch_norm" in own:
                 raise
     sections["model"] = own | ({"module": model} if isinstance(model, str) else _as_code(model, files))
     return None

@@ -53,7 +53,7 @@ def oversize_bytes(job: Job) -> NDArray[np.float64]:
     The test samples and the first weights of other nodes do not count, since only an experiment needs them.
     """
     found = np.zeros(len(job.shards))
-    parts = parts_if_large(job, _ALWAYS_FITS_BYTES)
+    parts = None if job.experiment.model.module else parts_if_large(job, _ALWAYS_FITS_BYTES)
     if parts is not None and not Placement(_LARGEST, parts, job.given.nbytes).fits:
         found[ungrouped_nodes(job)] = sum(parts.values()) + job.given.nbytes
     return found

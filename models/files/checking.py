@@ -54,7 +54,8 @@ def check(
     if is_private:
         _refuse_dropped_rows(raw, findings)
     raw = replace(raw, x=finite_features(raw, findings))
-    y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings)
+    module_outputs = None if purpose is None else purpose.module_outputs
+    y, names = (np.zeros(count, np.uint8), ()) if task else read_labels(raw, data, findings, module_outputs)
     if findings.label_kind is LabelKind.QUANTITY:  # No error should advise an output for each of its values.
         raise UnreadableError
     targets, target_names = read_targets(raw, task, data.files, findings) if task and raw.targets else (None, ())

@@ -34,15 +34,17 @@ class Purpose:
     """What a caller that tests a model adds to the options of [data].
 
     `keeps_groups` says that each group or file has its own node, on which the model is used. None is held out then.
+    `module_outputs` is the number of outputs of a PyTorch module, or 0 until that is known.
     """
 
     seed: int
     keeps_groups: bool = False
+    module_outputs: int | None = None
 
     @classmethod
-    def of_experiment(cls, data: DataSection, seed: int) -> Self:
+    def of_experiment(cls, data: DataSection, seed: int, module_outputs: int | None = None) -> Self:
         """Return that of an experiment with this seed."""
-        return cls(data.test_seed_in(seed), data.is_by_file or data.partition == "nodes")
+        return cls(data.test_seed_in(seed), data.is_by_file or data.partition == "nodes", module_outputs)
 
 
 @dataclass(frozen=True, eq=False)

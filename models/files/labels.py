@@ -27,8 +27,14 @@ _EXPONENTIAL: Final = re.compile(r"[+-]?\d\.\d+[eE][+-]\d+", re.ASCII)
 _NUMBER: Final = re.compile(r"[+-]?\d*[.,]?\d+(?:[eE][+-]?\d+)?", re.ASCII)
 
 
-def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArray[np.uint8], tuple[str, ...]]:
-    """Return labels [n] and the names of the classes, in order; note whatever is no label."""
+def read_labels(
+    raw: Raw, data: DataSection, findings: Findings, module_outputs: int | None = None
+) -> tuple[NDArray[np.uint8], tuple[str, ...]]:
+    """Return labels [n] and the names of the classes, in order; note whatever is no label.
+
+    As in PyTorch, whole numbers below `module_outputs` are the outputs' indices. A module's classes may be rare or
+    absent, as the tokens of a vocabulary are.
+    """
     column = f"label {data.label!r}" if data.label is not None else "label"
     stated = data.classes or raw.class_names
     read = as_word if stated else _plain
@@ -45,10 +51,12 @@ def read_labels(raw: Raw, data: DataSection, findings: Findings) -> tuple[NDArra
     elif stated:
         names = [as_word(name) for name in stated]
         findings.at(column, _rows(values, held - set(names)), "none of data.classes", f"it names {_shown(names)}")
+    elif module_outputs and held.issubset(range(module_outputs)):
+        names = range(module_outputs)
     else:
         names = _ordered(held, column, values, findings)
     places = {name: place for place, name in enumerate(names[:CLASSES_MAX])}
-    if held and held <= places.keys():
+    if held and held <= places.keys() and (module_outputs is None or len(held) == 1):
         _check_counts([places[value] for value in values if value is not None], names, data, findings)
     y = np.array([0 if value is None else places.get(value, 0) for value in values], np.uint8)
     return y, tuple(map(str, names))

@@ -19,7 +19,7 @@ from torch import Tensor, nn
 from torch.nn.utils import parametrize
 
 from gossamer.errors import GossamerError
-from gossamer.models.modules.loading import check_initialized
+from gossamer.models.modules.loading import check_trainable
 from gossamer.rules.drafts.as_file import SourceWriter
 from gossamer.rules.drafts.usage import is_authors
 
@@ -45,7 +45,7 @@ def module_as_files(model: nn.Module | Sequence[nn.Module]) -> tuple[bytes, byte
     Raises GossamerError if the module cannot be written.
     """
     whole = model if isinstance(model, nn.Module) else nn.ModuleList(model)
-    check_initialized(whole)
+    check_trainable([model] if isinstance(model, nn.Module) else model)
     state = whole.state_dict(keep_vars=True)
     own = [type(part) for part in whole.modules() if is_authors(type(part))]
     writer = SourceWriter(own[0] if own else module_as_files)

@@ -81,7 +81,7 @@ def read_samples(data: DataSection, seed: int, task: type[TaskDefinition]) -> Sa
         return None
     outputs = len(data.label) if isinstance(data.label, tuple) else 1
     stand_in = task(1, (1, 1, outputs), tuple(map(float, task.options.values())))
-    unscaled, purpose = data.model_copy(update={"scaling": "none"}), Purpose.of_experiment(data, seed)
+    unscaled, purpose = data.model_copy(update={"scaling": "none"}), Purpose.of_experiment(data, seed, module_outputs=0)
     dataset, problems = read(unscaled, task=stand_in, purpose=purpose, features_max=ELEMENTS_MAX)
     if dataset is None:
         raise ExperimentError(problems)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 
 from gossamer.errors import RunError
+from gossamer.models.frameworks import keras
 from gossamer.rules.reading.imported import noting_files, state_of
 from gossamer.util.code_copy import CodeCopy
 from gossamer.util.files import sha256_of
@@ -92,18 +93,23 @@ def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
     if wrong := [one for one in modules or [found] if not isinstance(one, torch.nn.Module)]:
         what = f"gives a {type(wrong[0]).__name__}, not a PyTorch module"
         raise RunError(what, where, "name a module, its class, a function of the seed, or a list of these")
-    check_initialized(torch.nn.ModuleList(modules))
+    check_trainable(modules)
     if code.state is not None:
         _load_state(torch.nn.ModuleList(modules) if isinstance(found, list | tuple) else found, code.state)
     return [module.to("cpu", torch.float32) for module in modules], opened
 
 
-def check_initialized(module: nn.Module) -> None:
-    """Raise RunError for lazy layers, whose first weights would depend on which node runs first."""
+def check_trainable(modules: Sequence[nn.Module]) -> None:
+    """Raise RunError for Keras, and for lazy layers, whose first weights would depend on which node runs first."""
     from torch.nn.parameter import is_lazy
 
-    if lazy := [name for name, tensor in module.state_dict(keep_vars=True).items() if is_lazy(tensor)]:
-        raise RunError(f"has a lazy layer without a shape for {lazy[0]!r}", "model", "call it once on a batch first")
+    for module in modules:
+        if keras.is_model(module):
+            what = "is a Keras model, which ignores PyTorch's training mode, so the engine torch cannot train it"
+            raise RunError(what, "model", "write it as a torch.nn.Module")
+        if lazy := [name for name, tensor in module.state_dict(keep_vars=True).items() if is_lazy(tensor)]:
+            what = f"has a lazy layer without a shape for {lazy[0]!r}"
+            raise RunError(what, "model", "call it once on a batch first")
 
 
 def _load_state(module: nn.Module, path: Path) -> None:

@@ -277,6 +277,13 @@ def test_an_error_shows_the_authors_traceback(project):
     assert "learner.py" not in str(raised.value)
 
 
+class KerasLike(nn.Sequential):
+    """With the PyTorch backend, a Keras model is also a module."""
+
+    __module__ = "keras.src.models.sequential"
+    layers = ()
+
+
 @pytest.mark.parametrize(
     ("model", "tables", "message"),
     [
@@ -285,6 +292,7 @@ def test_an_error_shows_the_authors_traceback(project):
         (nn.Sequential(nn.GELU(), nn.Linear(4, 2)), {}, "has 2 outputs, .* has 3 classes"),
         (gelu().requires_grad_(False), {}, "has nothing to train"),
         (gelu(nn.LazyLinear(4)), {}, "lazy layer without a shape for '2.weight'; call it once"),
+        ([KerasLike(nn.Linear(4, 3))] * 4, {}, "is a Keras model, which ignores PyTorch's training mode"),
         ([gelu(), gelu()], {}, "lists 2 modules for 4 nodes"),
         (lambda node: gelu(), {}, "takes `node`, but is called only once"),
         (gelu(), {"train": {"dp_noise": 1.0}}, "needs each sample's own gradient"),

@@ -154,3 +154,19 @@ def test_targets_stay_with_their_samples(y, train, tmp_path):
     found, targets, _ = received({"x": x, "y": y}, Anything(y.shape[1]), tmp_path, **train)
     assert_rows(found, x, "int64")
     np.testing.assert_array_equal(targets, y[found[:, 0]].astype(np.float32))
+
+
+def test_labels_are_the_indices_of_outputs_even_if_they_are_rare_or_absent(tmp_path):
+    labels = np.concatenate([np.arange(10, 30), np.tile([2, 5], 10)])
+    x, y, run = received({"x": labels[:, None].repeat(2, 1), "y": labels, "scaling": "none"}, Anything(31), tmp_path)
+    assert np.array_equal(y, x[:, 0])
+    assert set(run.predict(x, node=0).tolist()) <= set(range(31))
+
+
+def test_a_regression_can_keep_its_units(tmp_path):
+    x = RNG.normal(size=(COUNT, 2)).astype(np.float32)
+    data = {"x": x, "y": 100 + 20 * x[:, 0], "scaling": "none"}
+    seen, y, run = received(data, Anything(1), tmp_path, task="regression", task_options={"standardize": False})
+    np.testing.assert_allclose(y[:, 0], 100 + 20 * seen[:, 0])
+    outputs = run.load_into(Anything(1))(torch.tensor(x)).detach()
+    np.testing.assert_allclose(run.predict(x, node=0).ravel(), outputs.ravel(), atol=1e-6)
