@@ -61,13 +61,13 @@ class ModuleLayout(Section):
     """The shape in which the module gets a sample."""
     dtype: str
     """The type in which it gets a sample."""
-    channels_last: bool = False
+    channels_last: bool
     """Whether the data have the first axis of `shape` last."""
     outputs: Count
     """The number of outputs for a sample."""
     architectures: Annotated[tuple[tuple[HeldLayer, ...], ...], Field(min_length=1)]
     """The layers of each architecture."""
-    nodes: tuple[Annotated[int, Field(ge=0)], ...] = ()
+    nodes: tuple[Annotated[int, Field(ge=0)], ...]
     """The architecture of each node, if there are several."""
 
     @property

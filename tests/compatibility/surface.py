@@ -32,6 +32,7 @@ _SUFFIXES = (".md", ".py", ".toml", ".json", ".yaml", ".txt", ".c", ".h", ".ino"
 # The guide to rules lets a class inherit from any class in these folders.
 _RULE_LIBRARIES = ("gossamer/rules/methods", "gossamer/rules/schedules")
 _MISSING = object()
+_ANY_WORD = "*"  # among the values of an option that takes any text
 
 
 @dataclass(frozen=True)
@@ -260,7 +261,9 @@ def _option_items(then: Mapping[str, set[str]], now: Mapping[str, set[str]]) -> 
     for key, values in then.items():
         table = key.rpartition(".")[0]
         if key and (table in now or table not in then):
-            yield Item(key, key in now, [Item(value, value in now.get(key, ())) for value in sorted(values)])
+            offered = now.get(key, set())
+            words = [Item(value, not offered.isdisjoint({value, _ANY_WORD})) for value in sorted(values - {_ANY_WORD})]
+            yield Item(key, key in now, words)
 
 
 def _option_values(schema: Mapping[str, Any]) -> dict[str, set[str]]:
@@ -276,7 +279,8 @@ def _option_values(schema: Mapping[str, Any]) -> dict[str, set[str]]:
             waiting += [(key, one) for one in node]
         elif isinstance(node, Mapping):
             words = [one for one in (*node.get("enum", ()), node.get("const")) if isinstance(one, str)]
-            found.setdefault(key, set()).update(words)
+            is_free = node.get("type") == "string" and not words and "pattern" not in node
+            found.setdefault(key, set()).update(words, [_ANY_WORD] * is_free)
             waiting += [(f"{key}.{name}".lstrip("."), one) for name, one in node.get("properties", {}).items()]
             within = ("allOf", "anyOf", "oneOf", "then", "else", "items", "prefixItems", "additionalProperties")
             waiting += [(key, node.get(keyword)) for keyword in within]

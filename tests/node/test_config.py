@@ -95,7 +95,7 @@ def test_words_of_other_policies_may_hold_anything() -> None:
         ({"layer1_outputs": 65536}, "layer1_outputs"),
         ({"layer2_outputs": 257}, "layers"),
         ({"layer0_outputs": 65535, "layer1_outputs": 65535}, "layers"),
-        ({"layer1_kind": 18}, "layer1_kind"),
+        ({"layer1_kind": 19}, "layer1_kind"),
         ({"optimizer": 2}, "optimizer"),
         ({"init": 3}, "init"),
         ({"batch": 0}, "batch"),

@@ -57,7 +57,7 @@ def change(number: int, **options: Any) -> list[Layer]:
 @pytest.mark.parametrize(
     ("raw", "word"),
     [
-        ({"layer0_kind": 18}, "layer0_kind"),
+        ({"layer0_kind": 19}, "layer0_kind"),
         ({"layer0_relu": 2}, "layer0_relu"),
         ({"layer0_outputs": 0}, "layer0_outputs"),
         ({"layer0_outputs": 65536}, "layer0_outputs"),

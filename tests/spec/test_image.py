@@ -128,7 +128,7 @@ def test_what_is_wrong_is_named(image: bytes, reason: str) -> None:
         ("feature_type", 5, "feature_type is 5"),
         ("layers", 33, "too short for 33 layers"),
         ("layers", 257, "model: 257 layers"),
-        ("layer0_kind", 18, "18 is not a valid LayerKind"),
+        ("layer0_kind", 19, "19 is not a valid LayerKind"),
         ("layer1_outputs", 0, "layer1_outputs: is 0"),
         ("input_height", 0, "input_height: is 0"),
         ("init", 3, "3 is not a valid Init"),

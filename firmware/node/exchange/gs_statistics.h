@@ -24,13 +24,4 @@ static inline bool gs_statistics_has(gs_statistics_t *last, const gs_model_t *mo
     return at < last->tracked && at % GS_STATISTIC_WORDS != GS_STATISTIC_GAMMA;
 }
 
-static inline uint32_t gs_statistics_count(const gs_model_t *model)
-{
-    uint32_t count = 0;
-    for (uint32_t l = 0; l < model->layers; ++l) {
-        count += gs_layer_tracks(&model->layer[l]) ? 2 * model->layer[l].outputs : 0;
-    }
-    return count;
-}
-
 #endif

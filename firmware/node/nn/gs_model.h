@@ -204,6 +204,16 @@ static inline bool gs_layer_tracks(const gs_layer_t *layer)
     return layer->kind == GS_KIND_BATCH_NORM && gs_layer_learns(layer);
 }
 
+/* How many of the P parameters are running means and variances. */
+static inline uint32_t gs_statistics_count(const gs_model_t *model)
+{
+    uint32_t count = 0;
+    for (uint32_t l = 0; l < model->layers; ++l) {
+        count += gs_layer_tracks(&model->layer[l]) ? 2 * model->layer[l].outputs : 0;
+    }
+    return count;
+}
+
 /* Whether every channel of a CONV has its own window and nothing else. */
 static inline bool gs_layer_is_depthwise(const gs_layer_t *layer)
 {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "../base/gs_math.h"
-#include "../exchange/gs_statistics.h"
 #include "gs_loss.h"
 #include "gs_pass.h"
 #include "gs_sweep.h"
