@@ -14,6 +14,7 @@ from gossamer.api.spelling import python_spelling
 from gossamer.api.watch import warn, watching
 from gossamer.errors import RunError
 from gossamer.experiment import Experiment
+from gossamer.models.modules.obstacles import module_obstacles
 from gossamer.record import Run
 from gossamer.rules.drafts.live import with_live_classes
 from gossamer.runs.bench import BenchRequest
@@ -111,11 +112,18 @@ def run(
 
 @python_spelling
 def check(experiment: Given, *, set: Mapping[str, Any] | None = None) -> Experiment:
-    """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError."""
+    """Check an experiment and its data, and return it with all defaults filled in. Raises ExperimentError.
+
+    A draft is accepted, and `Experiment.obstacles` lists what to port.
+    """
     experiment, set = without_objects(experiment, set)
     with written(files := as_files(experiment, set)) as (path, folder):
         files.name_outputs(folder, options := from_here(files, set))
-        return prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
+        found = prepare(path, overrides(options, folder), warn, engine=engine_at("sim")).experiment.resolved()
+        if found.model.module is not None:
+            found._model_obstacles = tuple(map(str, module_obstacles(found)))
+        _ = found.obstacles  # It is cached while the files of the classes still exist.
+        return found
 
 
 def load(folder: str | Path) -> Run:

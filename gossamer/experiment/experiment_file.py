@@ -14,7 +14,7 @@ from gossamer.experiment._checks import check, check_link
 from gossamer.experiment._dump import as_toml_line
 from gossamer.experiment._load import Key, OtherLoader, Tables
 from gossamer.experiment._model import Experiment
-from gossamer.experiment._sections import FaultsSection
+from gossamer.experiment._sections import FaultsSection, ModelSection
 from gossamer.experiment.attack import complete_attack, unfit_for_attack
 from gossamer.experiment.burst_checks import unfit_for_burst
 from gossamer.experiment.data import DataSection
@@ -31,7 +31,7 @@ from gossamer.experiment.limits import check_links
 from gossamer.experiment.lost_nodes import forget_written_default
 from gossamer.experiment.measured_radio import measured_frame_loss
 from gossamer.experiment.measurements import other_clock
-from gossamer.experiment.module_section import complete_module, unfit_for_torch, with_rule_hooks
+from gossamer.experiment.module_section import as_trained, complete_module, unfit_for_torch, with_rule_hooks
 from gossamer.experiment.module_time import unfit_without_cycles
 from gossamer.experiment.own_rules import CODE_KEYS, OwnRules
 from gossamer.experiment.public_rows import check_arrays_exist
@@ -49,6 +49,7 @@ _CONTENTS = {
     "policy.name": ("policy.hash",),
     "schedule.policy": ("schedule.hash",),
     "faults.attack": ("faults.attack_hash",),
+    "model.module": ("model.hash",),
 }
 _OTHER_FILES = {"fleet": "fleet try", "study": "study"}  # a section that only they have -> their command
 
@@ -225,6 +226,9 @@ class _Loader(OtherLoader):
         if "topology" not in tables and _needs_topology(sections):
             self._note(("topology",), "the section is missing", "add [topology]")
         experiment = self._with_measured(Experiment.model_validate(self._check_all(sections)))
+        if experiment.model.outcome.is_taken:  # These stand for the module, which the run does not keep.
+            chosen |= {f"model.{key}" for key in experiment.model.model_fields_set}
+            chosen |= {f"train.{key}" for key in experiment.train.model_fields_set & {"trainable"}}
         if self._info is not None and self._is_complete:
             experiment = filled(experiment, unstated(experiment, revision_of(self._info)))
         elif self._run_files:
@@ -257,7 +261,7 @@ class _Loader(OtherLoader):
                 self._note(*finding)
         if self._problems:
             raise ExperimentError(dict.fromkeys(self._problems))
-        return experiment
+        return as_trained(experiment) if experiment.model.outcome.is_taken else experiment
 
     def _has_other_defaults(self) -> bool:
         """Tell whether the derived values are those of a run that another release began."""
@@ -329,10 +333,11 @@ class _Loader(OtherLoader):
                 for finding in wrong:
                     self._note(*finding)
             sections = sections | {"faults": faults}
-        may_run = self._may_run("model") and not self._problems
-        sections, wrong = complete_module(sections, self._path.parent, may_run)
-        if getattr(sections.get("model"), "layout", None) is not None:  # Most checks need the layers.
-            wrong += check(sections)
+        wrong = []
+        if not self._problems:
+            sections, wrong = complete_module(sections, self._path.parent, self._may_run("model"))
+        if isinstance(model := sections.get("model"), ModelSection) and (model.layout or model.outcome.is_taken):
+            wrong += check(sections)  # Most checks need the layers.
         for finding in wrong:
             self._note(*finding)
         data = sections.get("data")

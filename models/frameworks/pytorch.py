@@ -89,6 +89,19 @@ def take(
     return replace(taken, warnings=[*taken.warnings, *warnings]).for_task(task)
 
 
+def take_for(
+    model: Any, sample: Sequence[int] | None, declared: Sequence[int] | None, task: str, batch_norm: NormMode
+) -> Taken:
+    """Take over a module whose input is `declared` as [height, width, channels], or else is that of a `sample`."""
+    if declared is None:
+        assert sample is not None
+        return take(model, sample, task, may_rearrange=True, batch_norm=batch_norm)
+    height, width, channels = declared
+    is_signal = sample is not None and (1, *sample) == (height, channels, width)
+    shape = (channels, width) if is_signal else (channels, height, width)
+    return take(model, shape, task, may_rearrange=is_signal, batch_norm=batch_norm)
+
+
 def _computed_layers(model: Any) -> str:
     """Name the layers whose weight is no parameter, because a hook computes it before each call."""
     return ", ".join(repr(name) for name, part in model.named_modules() if hasattr(vars(part).get("weight"), "detach"))
@@ -144,6 +157,7 @@ class _Walk:
         self.chain = Chain(size, batch_norm)
         self.given = self.result = _Tensor(self.chain.input, _places(size, 3).reshape(shape))
         self.order: NDArray[np.int64] | None = None
+        self._refused: set[Any] = set()
         self._read_shape: tuple[int, ...] | None = None  # where the first layer takes fewer axes than were declared
 
     def through(self, graph: Any, task: str) -> Taken:
@@ -222,6 +236,9 @@ class _Walk:
                 called = "torch.batch_norm"
         if not args and "input" in kwargs:
             args = [kwargs.pop("input")]
+        if called == "getitem" and node.args[0] in self._refused:  # It picks a result of a layer that is named already.
+            self._refused.add(node)
+            return self.given
         with self.chain.reporting(name, called):
             if called == "expand_as" and tensors:  # A product repeats its gate anyway.
                 return args[0]
@@ -230,6 +247,7 @@ class _Walk:
                     return self.given if called.lower() in _MOVING else _BATCH
                 return self._run(function, args, kwargs, tensors)
             return self._layer(Call.of(name, called, args[1:], kwargs, module), args[0], tensors)
+        self._refused.add(node)
         return self.given
 
     def _run(self, function: Any, args: list[Any], kwargs: dict[str, Any], tensors: list[_Tensor]) -> Any:

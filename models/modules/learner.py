@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
 import numpy as np
 import torch
@@ -25,6 +25,8 @@ from gossamer.models.modules.samples import Samples
 from gossamer.spec.nn import F32, Dropout
 from gossamer.spec.settings import Settings
 from gossamer.util.user_code import reporting_errors
+
+_PRODUCTS_PER_THREAD: Final = 10**7  # in a forward pass
 
 
 @dataclass
@@ -78,6 +80,17 @@ class Learner:
         return any(one.probe.has_state for one in self._architectures)
 
     @property
+    def is_mixed(self) -> bool:
+        """Whether the nodes' modules differ in more than their weights."""
+        return len(set(self._architectures)) > 1
+
+    @property
+    def useful_threads(self) -> int:
+        """How many threads a training step can keep busy. More would only spin, which slows a busy machine down."""
+        products = max(one.sizes.products for one in self._architectures)
+        return max(1, self._settings.batch * products // _PRODUCTS_PER_THREAD)
+
+    @property
     def has_run(self) -> bool:
         """Whether a simulation has left the state of its nodes here."""
         return self.hooks is not None
@@ -115,7 +128,7 @@ class Learner:
         return instance
 
     def _architecture(self, node: int | None) -> Architecture:
-        if node is None and len(set(self._architectures)) > 1:
+        if node is None and self.is_mixed:
             raise ValueError("nodes have different modules, so say with `node` whose weights these are")
         return self._architectures[node or 0]
 
@@ -253,7 +266,9 @@ class Learner:
                 target = losses.sum() if slopes is None else z
             if not target.requires_grad:
                 raise RunError("does not depend on the model's parameters", "the loss", "do not detach the outputs")
-            gradients = torch.autograd.grad(target, leaves, slopes, materialize_grads=True)
+            thawed = [one for one in leaves if one.requires_grad]  # A rule may freeze some for a while.
+            found = iter(torch.autograd.grad(target, thawed, slopes, materialize_grads=True))
+        gradients = [next(found).to_dense() if one.requires_grad else torch.zeros_like(one) for one in leaves]
         return losses.detach(), [one[None] for one in gradients] if isinstance(group, Single) else gradients
 
     def _own_loss(self, architecture: Architecture, group: Single, task: Task, x: Tensor, y: Tensor) -> Tensor:

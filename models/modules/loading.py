@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 
 from gossamer.errors import RunError
+from gossamer.models.frameworks import keras
 from gossamer.rules.reading.imported import noting_files, state_of
 from gossamer.util.code_copy import CodeCopy
 from gossamer.util.files import sha256_of
@@ -66,6 +67,11 @@ class ModuleCode:
             _LAST[self.digest, seed] = modules, opened, state_of(opened)
         return modules
 
+    def with_opened(self, seed: int) -> ModuleCode:
+        """Return the copy with the user's other files that building the modules reads. Raises RunError."""
+        self.modules(seed)
+        return replace(self, code=self.code.with_opened(_LAST[self.digest, seed][1], self.file))
+
 
 def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
     import torch
@@ -81,15 +87,29 @@ def _built(code: ModuleCode, seed: int) -> tuple[Sequence[nn.Module], set[str]]:
             raise RunError(f"defines no {code.name!r}", str(code.file), "name a module, its class, or a function")
         return names[code.name]
 
-    with reporting_errors(where), code.code.imported(), noting_files() as opened:
+    with reporting_errors(where), code.code.imported(anew=True), noting_files() as opened:
         found = build(call_with_seed(named, seed))  # A module at the top of the file draws its weights, too.
         modules = list(map(build, found)) if isinstance(found, list | tuple) else [found]
     if wrong := [one for one in modules or [found] if not isinstance(one, torch.nn.Module)]:
         what = f"gives a {type(wrong[0]).__name__}, not a PyTorch module"
         raise RunError(what, where, "name a module, its class, a function of the seed, or a list of these")
+    check_trainable(modules)
     if code.state is not None:
         _load_state(torch.nn.ModuleList(modules) if isinstance(found, list | tuple) else found, code.state)
     return [module.to("cpu", torch.float32) for module in modules], opened
+
+
+def check_trainable(modules: Sequence[nn.Module]) -> None:
+    """Raise RunError for Keras, and for lazy layers, whose first weights would depend on which node runs first."""
+    from torch.nn.parameter import is_lazy
+
+    for module in modules:
+        if keras.is_model(module):
+            what = "is a Keras model, which ignores PyTorch's training mode, so the engine torch cannot train it"
+            raise RunError(what, "model", "write it as a torch.nn.Module")
+        if lazy := [name for name, tensor in module.state_dict(keep_vars=True).items() if is_lazy(tensor)]:
+            what = f"has a lazy layer without a shape for {lazy[0]!r}"
+            raise RunError(what, "model", "call it once on a batch first")
 
 
 def _load_state(module: nn.Module, path: Path) -> None:

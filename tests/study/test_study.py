@@ -127,7 +127,7 @@ def test_a_result_is_named_by_what_changes_bits(tmp_path: Path, monkeypatch: pyt
         (
             ["[[case]]", 'names = "a"'],
             "2",
-            "did you mean 'name'? Allowed: name, experiment, place, set, grid",
+            "did you mean 'name'? Allowed: name, experiment, place, engine, set, grid",
         ),
         (["[[case]]"], "2", "FILE:6: case.0.name: is missing"),
         (["[grid]", '"link.los" = [0.1]'], "2", "link.los: unknown key"),
@@ -287,7 +287,7 @@ def test_what_is_damaged_or_missing_is_run_again(finished: Path, tmp_path: Path)
         (of_other_type, lambda array: array.astype(np.complex64)),
     ):
         with np.load(path) as arrays:
-            changed = {name: change(array) for name, array in arrays.items() if name != "workload"}
+            changed = {name: change(array) for name, array in arrays.items() if name not in ("workload", "totals")}
         np.savez(path, **changed)
     out = tmp_path / "out"
     assert gossamer(["study", str(finished / "study.toml"), "--out", str(out), "--cache", str(trials)]) == 0

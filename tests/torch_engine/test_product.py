@@ -33,6 +33,12 @@ def normed():
     return nn.Sequential(nn.Linear(64, 3), nn.LayerNorm(3), nn.Linear(3, 10))
 def wide():
     return nn.Sequential(nn.Linear(64, 4000), nn.GELU(), nn.Linear(4000, 10))
+class Rows(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.gru = nn.GRU(8, 10, batch_first=True)
+    def forward(self, x):
+        return self.gru(x.view(-1, 8, 8))[0][:, -1]
 mixed = [gelu, normed, gelu, plain]
 """
 RULES = """
@@ -169,15 +175,19 @@ def test_other_backends_list_the_layers(command, capsys, tmp_path):
     assert not (tmp_path / "runs").exists()
 
 
+def test_python_lists_a_layer_without_what_follows_from_it():
+    _, cause = gs.check("e.toml", set={"model.module": "net.py:Rows"}).obstacles
+    assert "(GRU) is not supported" in cause
+    assert gs.check("e.toml", set={"model.module": "net.py:plain"}).obstacles == ()
+
+
 def test_each_cause_is_listed(capsys):
     check = "experiment", "check", "e.toml"
     said = refusal(capsys, *check, "--set=model.module=net.py:mixed", "--set=policy.name=local")
     assert mentions(said, "4 modules", "LayerNorm") and said.count("(GELU)") == 1
     assert mentions(refusal(capsys, *check, "--set=schedule.policy=hook.py:Doubled"), "GELU", "`predict`", "hook.py")
-    said = refusal(capsys, *check, "--set=model.module=net.py:plain")
-    shape, layers = re.search(r"input = (.*) and layers = (.*)", said).groups()
+    assert main([*check, "--set=model.module=net.py:plain"]) == 0
     assert gs.check("e.toml", set={"model.module": "net.py:plain"}).network.parameters == 460
-    assert load_experiment("e.toml", [f"model.layers={layers}", f"model.input={shape}"]).network.parameters == 460
     assert main(["run", "e.toml", "--check-boards"]) == 4 and "GELU" in capsys.readouterr().err
 
 
