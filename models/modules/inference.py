@@ -14,6 +14,7 @@ from gossamer.experiment import Experiment
 from gossamer.experiment.module_section import modules_of
 from gossamer.job import Job
 from gossamer.models.modules.architectures import slots_in
+from gossamer.models.modules.devices import repeatable
 from gossamer.models.modules.learner import Task
 from gossamer.models.modules.probing import tensors_of
 from gossamer.spec.nn import F32
@@ -27,12 +28,14 @@ def outputs(job: Job, x: F32, flat: F32, nodes: Nodes) -> F32:
     if not len(x):
         return np.zeros((len(nodes), 0, job.task.outputs), np.float32)
     tasks = [Task(node, flat[:, at]) for at, node in enumerate(nodes)]
-    return np.stack(learner.outputs(tasks, torch.tensor(x, device=learner.device)))
+    with repeatable(learner.device, torch.get_num_threads()):
+        return np.stack(learner.outputs(tasks, torch.tensor(x, device=learner.device)))
 
 
 def gradient(job: Job, x: F32, y: NDArray[Any], flat: F32, nodes: Nodes) -> F32:
     """Return the gradients [P, M] of the task's loss."""
-    return np.stack([job.learner.gradient(Task(node, flat[:, at]), x, y) for at, node in enumerate(nodes)], axis=1)
+    with repeatable(job.learner.device, torch.get_num_threads()):
+        return np.stack([job.learner.gradient(Task(node, flat[:, at]), x, y) for at, node in enumerate(nodes)], axis=1)
 
 
 def load_into(model: Any, experiment: Experiment, weights: F32, node: int | None) -> None:
