@@ -109,6 +109,9 @@ RELEASE_FILES: Final = (
     "tests/project/test_installer.py",
     "tests/project/test_python_version.py",
     "tests/systems/test_*.py",
+    # Studies and baselines of draft models
+    "tests/torch_engine/test_baselines.py",
+    "tests/torch_engine/test_studies.py",
     # A reproduced paper
     "tests/study/test_two_castles.py",
 )

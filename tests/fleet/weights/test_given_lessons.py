@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -219,6 +220,9 @@ def test_a_folder_without_outlines_gains_them_and_its_boards_keep_their_weights(
     record.write_text(
         re.sub(r"(?m)^(return_s|log_mib) = .*\n", "", record.read_text()).replace('hold_out = "auto"\n', "")
     )
+    facts = json.loads(Path("run/run.json").read_text())
+    del facts["derived"]
+    Path("run/run.json").write_text(json.dumps(facts | {"format": 1}))
     build = ["fleet", "build", "f.toml", "-o", "out"]
     program = f"import gossamer.cli as cli; assert 'released' in cli.__file__; raise SystemExit(cli.main({build}))"
     run_released(BEFORE_PROTECTION, program)
